@@ -26,7 +26,7 @@ static void add_number(uint64_t *number, uint64_t more)
 
 /* Claims a slot whose key was `had`. Returns false if another worker won the race. If the worker
  * dies in this function, only this slot is lost. */
-static bool take_place(struct hm_endpoint_count *place, uint64_t had, uint64_t key,
+static bool claim_slot(struct hm_endpoint_count *place, uint64_t had, uint64_t key,
                        const struct hm_name *service, const struct hm_addr *addr, hm_ms now)
 {
     if (!__atomic_compare_exchange_n(&place->key, &had, CHANGING, false, __ATOMIC_ACQ_REL,
@@ -48,17 +48,17 @@ struct hm_endpoint_count *hm_endpoint_counts_find(struct hm_endpoint_counts *cou
 {
     uint64_t both = hash ^ hm_hash_addr(addr), key = both > CHANGING ? both : ~both;
     for (uint32_t i = 0; i < WINDOW; i++) {
-        struct hm_endpoint_count *place = &counts->places[(key + i) % HM_ENDPOINT_PLACES];
+        struct hm_endpoint_count *place = &counts->places[(key + i) % HM_ENDPOINT_SLOTS];
         if (load_number(&place->key) == key) {
             return place;
         }
     }
     for (uint32_t i = 0; i < WINDOW; i++) {
-        struct hm_endpoint_count *place = &counts->places[(key + i) % HM_ENDPOINT_PLACES];
+        struct hm_endpoint_count *place = &counts->places[(key + i) % HM_ENDPOINT_SLOTS];
         uint64_t had = load_number(&place->key);
         bool idle = had > CHANGING && now - load_number(&place->used_at) > HM_ENDPOINT_IDLE_MS &&
                     now > load_number(&place->used_at);
-        if ((had == FREE || idle) && take_place(place, had, key, service, addr, now)) {
+        if ((had == FREE || idle) && claim_slot(place, had, key, service, addr, now)) {
             return place;
         }
     }
@@ -78,7 +78,7 @@ uint64_t *hm_endpoint_counts_delay(struct hm_endpoint_counts *counts, const char
     return &counts->delays[hash % HM_DATASET_DELAYS];
 }
 
-static uint64_t average(uint64_t mean, uint64_t value, uint64_t count)
+static uint64_t moving_average(uint64_t mean, uint64_t value, uint64_t count)
 {
     return mean - mean / count + value / count;
 }
@@ -93,8 +93,9 @@ void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoin
     /* Concurrent updates can lose a sample. */
     uint32_t age = hm_endpoint_count_age(place, now);
     place->averaged = hm_min((place->averaged >> age) + 1, 64);
-    place->response_us = average(place->response_us >> age, response_ms * 1000, place->averaged);
-    place->errors_ppm = average(place->errors_ppm, failed ? 1000000 : 0, place->averaged);
+    place->response_us =
+        moving_average(place->response_us >> age, response_ms * 1000, place->averaged);
+    place->errors_ppm = moving_average(place->errors_ppm, failed ? 1000000 : 0, place->averaged);
     __atomic_store_n(&place->used_at, now, __ATOMIC_RELAXED);
     add_number(&place->requests, 1);
     add_number(&place->errors, failed);
@@ -143,7 +144,7 @@ static bool sum_up(const struct hm_endpoint_counts *counts, size_t at,
     }
     bool seen = false;
     for (uint32_t i = 0; i < WINDOW; i++) {
-        size_t other = (key + i) % HM_ENDPOINT_PLACES;
+        size_t other = (key + i) % HM_ENDPOINT_SLOTS;
         if (other == at) {
             seen = true;
         } else if (load_number(&counts->places[other].key) == key) {
@@ -160,7 +161,7 @@ static bool sum_up(const struct hm_endpoint_counts *counts, size_t at,
 
 void hm_endpoint_counts_report(const struct hm_endpoint_counts *counts, struct hm_metrics *metrics)
 {
-    for (size_t i = 0; i < HM_ENDPOINT_PLACES; i++) {
+    for (size_t i = 0; i < HM_ENDPOINT_SLOTS; i++) {
         struct hm_endpoint_count sum;
         if (sum_up(counts, i, &sum)) {
             add_metrics(metrics, &sum, sum.service.text, HM_ADDR_TEXT(&sum.addr));

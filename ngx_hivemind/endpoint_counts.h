@@ -10,7 +10,7 @@
 #include "core/wire/metrics_text.h"
 #include "ngx_hivemind/shared_state.h"
 
-#define HM_ENDPOINT_PLACES     2048u
+#define HM_ENDPOINT_SLOTS      2048u
 #define HM_ENDPOINT_IDLE_MS    3600000u
 #define HM_RESPONSE_TIME_STEPS 12u
 #define HM_DATASET_DELAYS      16384u
@@ -31,7 +31,7 @@ struct hm_endpoint_count {
 
 /* A zeroed struct is valid and empty. */
 struct hm_endpoint_counts {
-    struct hm_endpoint_count places[HM_ENDPOINT_PLACES];
+    struct hm_endpoint_count places[HM_ENDPOINT_SLOTS];
     struct hm_endpoint_count others; /* total for endpoints without a slot */
     uint64_t times[HM_RESPONSE_TIME_STEPS + 1];
     uint64_t time_ms;

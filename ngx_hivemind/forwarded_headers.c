@@ -10,7 +10,7 @@ static bool is_separator(uint8_t byte, const char *separators)
     return byte != 0 && strchr(separators, byte) != NULL;
 }
 
-static struct hm_bytes take_token(struct hm_bytes *rest, const char *separators)
+static struct hm_bytes next_token(struct hm_bytes *rest, const char *separators)
 {
     while (rest->size && is_separator(rest->data[0], separators)) {
         rest->data++;
@@ -32,14 +32,14 @@ static bool equals_ignoring_case(struct hm_bytes text, const char *word)
 
 struct hm_bytes hm_forwarded_next_item(struct hm_bytes *list)
 {
-    return take_token(list, ", \t");
+    return next_token(list, ", \t");
 }
 
 bool hm_forwarded_next_parameter(struct hm_bytes *header, const char *name, struct hm_bytes *value)
 {
     struct hm_bytes pair;
-    while ((pair = take_token(header, ",; \t")).size) {
-        if (!equals_ignoring_case(take_token(&pair, "="), name)) {
+    while ((pair = next_token(header, ",; \t")).size) {
+        if (!equals_ignoring_case(next_token(&pair, "="), name)) {
             continue;
         }
         *value = pair.size ? (struct hm_bytes){pair.data + 1, pair.size - 1} : pair;

@@ -84,7 +84,7 @@ static uint32_t first_of(const struct hm_route *service, enum hm_table_state sta
 
 /* Makes a weighted random pick among the endpoints that serve the site. Returns `count` if none
  * does. */
-static uint32_t draw_of_site(const struct choice *choice, uint32_t first, uint32_t count)
+static uint32_t pick_site_endpoint(const struct choice *choice, uint32_t first, uint32_t count)
 {
     struct hm_table_endpoint endpoint;
     uint32_t drawn = count;
@@ -93,20 +93,20 @@ static uint32_t draw_of_site(const struct choice *choice, uint32_t first, uint32
         if (hm_route_endpoint(&choice->service, first + i, &endpoint) && endpoint.weight &&
             hm_endpoint_serves(&endpoint, choice->site)) {
             weights += endpoint.weight;
-            bool is_drawn = hm_random_below(&choice->balance->random, weights) < endpoint.weight;
-            drawn = is_drawn ? i : drawn;
+            bool is_picked = hm_random_below(&choice->balance->random, weights) < endpoint.weight;
+            drawn = is_picked ? i : drawn;
         }
     }
     return drawn;
 }
 
 /* Makes a weighted random pick. Returns the endpoint's index within its state. */
-static inline uint32_t draw_instance(const struct choice *choice, enum hm_table_state state)
+static inline uint32_t pick_instance(const struct choice *choice, enum hm_table_state state)
 {
     uint32_t first = first_of(&choice->service, state), count = choice->service.counts[state];
     uint32_t weights = choice->service.weights[state];
     if (choice->site) {
-        uint32_t drawn = draw_of_site(choice, first, count);
+        uint32_t drawn = pick_site_endpoint(choice, first, count);
         return drawn < count ? drawn : 0;
     }
     if (weights == 0) {
@@ -136,7 +136,7 @@ static bool choose_by_draws(struct choice *choice)
     uint32_t first = count, busy = 0; /* the first pick, and its in-flight requests */
     for (int i = 0; i < DRAWS_MAX && count > 0; i++) {
         struct hm_table_endpoint drawn;
-        uint32_t number = draw_instance(choice, HM_TABLE_PASSING);
+        uint32_t number = pick_instance(choice, HM_TABLE_PASSING);
         if (number == first && (count == 1 || busy <= ALONE_MAX)) {
             return true;
         }
@@ -166,7 +166,7 @@ static bool choose_by_score(struct choice *choice, enum hm_table_state state)
     uint32_t count = choice->service.counts[state], found = 0;
     for (uint32_t i = 0; i < count && i < HM_SCORES_MAX; i++) {
         struct hm_score *one = &scores[found];
-        uint32_t number = count > HM_SCORES_MAX ? draw_instance(choice, state) : i;
+        uint32_t number = count > HM_SCORES_MAX ? pick_instance(choice, state) : i;
         if (hm_route_endpoint(&choice->service, first + number, &one->endpoint) &&
             !is_out(choice, &one->endpoint)) {
             one->busy = *busy_at(choice->balance, &one->endpoint.addr);
@@ -189,7 +189,7 @@ static bool choose_in_turn(struct choice *choice, enum hm_table_state state)
     if (count == 0) {
         return false;
     }
-    uint32_t start = draw_instance(choice, state);
+    uint32_t start = pick_instance(choice, state);
     for (uint32_t i = 0; i < count && i < LOOKS_MAX; i++) {
         struct hm_table_endpoint endpoint;
         if (hm_route_endpoint(&choice->service, first + (start + i) % count, &endpoint) &&
@@ -386,7 +386,7 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
             }
             choice->known = known;
             found = choose_endpoint(choice);
-            there = found || (choice->site ? draw_of_site(choice, 0, most) < most : most > 0);
+            there = found || (choice->site ? pick_site_endpoint(choice, 0, most) < most : most > 0);
         }
         if (hm_table_end(&reading)) {
             return found ? HM_OK : there ? HM_UNREACHABLE : HM_NOT_FOUND;

@@ -16,7 +16,7 @@
 /* The request to role nginx that compares the nodes, numbered apart from the requests about
  * certificates. Returns a JSON list. Each entry has the `node` that differs, the `item` with its
  * `file` on the `other` node, `missing` (false: the content differs) and `serves_sites`. */
-#define HM_NGINX_ASK_DIFFERENCES 32u
+#define HM_NGINX_REQUEST_DIFFERENCES 32u
 
 /* Below nginx's configuration directory. */
 #define HM_NGINX_INCLUDE_DIRECTORY "/hivemind.d/"
@@ -56,6 +56,6 @@ static inline bool hm_local_config_next(struct hm_bytes *rest, struct hm_local_i
  * writes. */
 void hm_local_config_publish(struct hm_module_ctx *ctx, struct hm_bytes items, hm_ms *retry_at);
 
-/* Appends the response to HM_NGINX_ASK_DIFFERENCES. Compares the live nodes that serve virtual
+/* Appends the response to HM_NGINX_REQUEST_DIFFERENCES. Compares the live nodes that serve virtual
  * hosts with each other, and likewise the remaining nginx nodes. */
 void hm_local_config_compare(const struct hm_module_ctx *ctx, struct hm_buf *json);

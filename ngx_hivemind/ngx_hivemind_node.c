@@ -19,8 +19,8 @@
 #define TAKEOVER_MS 10
 /* After waiting this long, log that a second nginx probably uses the same "state". An upgrade
  * may also take longer. */
-#define PATIENCE_MS 10000
-#define SELDOM_MS   1000
+#define EXTRA_WAIT_MS 10000
+#define SELDOM_MS     1000
 /* Interval of retries after an error, which may be fixed meanwhile. */
 #define RETRY_MS 10000
 /* Timeout and retry interval for leaving the cluster. */
@@ -89,7 +89,7 @@ static void on_leave_due(void *user)
 /* ---- commands of nginx's master ---- */
 
 /* Takes over a log file that nginx has reopened. */
-static void take_log(ngx_int_t number, int fd)
+static void adopt_log_file(ngx_int_t number, int fd)
 {
     ngx_log_t *log = ngx_cycle->log;
     while (log && number-- > 0) {
@@ -103,7 +103,7 @@ static void take_log(ngx_int_t number, int fd)
 
 /* Receives a message; MSG_PEEK leaves it in the channel. `control` receives up to `size` bytes
  * of ancillary data. */
-static ssize_t receive(ngx_channel_t *out, struct cmsghdr *control, size_t size, int flags)
+static ssize_t receive_message(ngx_channel_t *out, struct cmsghdr *control, size_t size, int flags)
 {
     struct iovec part = {out, sizeof *out};
     struct msghdr message = {
@@ -125,7 +125,7 @@ static void read_command(ngx_channel_t *out, int *fd)
     struct ucred writer = {0};
     *fd = -1;
     out->command = 0;
-    ssize_t size = receive(out, &control.head, sizeof control.writer, MSG_PEEK);
+    ssize_t size = receive_message(out, &control.head, sizeof control.writer, MSG_PEEK);
     if (size == 0 && getppid() != ngx_parent) {
         stop_node(); /* the master and all workers are gone */
     }
@@ -137,7 +137,7 @@ static void read_command(ngx_channel_t *out, int *fd)
         (void)shutdown(ngx_channel, SHUT_RDWR);
         hm_watch_set(node.channel, 0);
     } else if (size > 0) {
-        (void)receive(out, &control.head, sizeof control.all, 0);
+        (void)receive_message(out, &control.head, sizeof control.all, 0);
         const struct cmsghdr *file = (struct cmsghdr *)(control.all + sizeof control.writer);
         if (file->cmsg_type == SCM_RIGHTS && file->cmsg_len >= CMSG_LEN(sizeof *fd)) {
             memcpy(fd, CMSG_DATA(file), sizeof *fd);
@@ -159,7 +159,7 @@ static void on_command(void *user, int events)
     } else if (command.command == NGX_CMD_REOPEN) {
         (void)kill(ngx_parent, SIGCONT); /* the master responds with the reopened files */
     } else if (command.command == NGX_HIVEMIND_LOG) {
-        take_log(command.slot, fd);
+        adopt_log_file(command.slot, fd);
     }
     hm_close(fd);
 }
@@ -210,10 +210,10 @@ static void write_files(void)
         hm_table_file_close(&node.file); /* a later write rewrites the whole table */
         return;
     }
-    hm_table_file_take(&node.file, &node.writer);
+    hm_table_file_collect(&node.file, &node.writer);
     if (node.certificates.changes.size || !node.certificates_file.writing) {
         hm_table_file_close(&node.certificates_file); /* a new file, without removed keys */
-        hm_table_file_take(&node.certificates_file, &node.certificates);
+        hm_table_file_collect(&node.certificates_file, &node.certificates);
     }
     node.writes = uv_queue_work(&node.loop, &node.work, on_write, on_written) == 0;
 }
@@ -317,7 +317,8 @@ static enum hm_status hand_over(int at, const char *path, const struct ngx_hivem
 }
 
 /* Locks the data directory, and gives it and the state directory above to the node's user. */
-static enum hm_status take_data(const struct ngx_hivemind_conf *conf, int *lock, struct hm_buf *why)
+static enum hm_status acquire_data_directory(const struct ngx_hivemind_conf *conf, int *lock,
+                                             struct hm_buf *why)
 {
     const char *path = (const char *)conf->data_path.data;
     const char *above = (const char *)conf->state.data;
@@ -419,7 +420,7 @@ static hm_ms wait_for_other(const struct ngx_hivemind_conf *conf)
         (void)!ngx_hivemind_read_table(conf, &node.file, &node.writer);
         hm_buf_clear(&node.writer.changes);
     }
-    if (now - node.waiting_since < PATIENCE_MS) {
+    if (now - node.waiting_since < EXTRA_WAIT_MS) {
         return TAKEOVER_MS;
     }
     if (!node.impatient) {
@@ -454,7 +455,7 @@ static void on_start(void *user)
         hm_buf_append_text(&why, "cannot write the routing table");
     }
     if (status == HM_OK) {
-        status = take_data(conf, &lock, &why);
+        status = acquire_data_directory(conf, &lock, &why);
     }
     if (status == HM_OK) {
         start_feeder(conf, lock);

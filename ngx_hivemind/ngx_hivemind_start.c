@@ -143,8 +143,8 @@ static void make_counts(ngx_cycle_t *cycle)
 
 /* Logs why the node shares the worker user. Logs nothing if workers run as root, as in `hivemind
  * dev`, because a dedicated user would give no protection. */
-static void tell_shared_user(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf,
-                             ngx_uid_t workers)
+static void report_shared_user(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf,
+                               ngx_uid_t workers)
 {
     static const char *const danger = "so a compromised nginx worker can";
     if (workers == 0) {
@@ -199,7 +199,7 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
     make_counts(cycle);
     share_no_port(cycle);
     if (core->master) {
-        tell_shared_user(cycle, conf, core->user);
+        report_shared_user(cycle, conf, core->user);
         ngx_hivemind_begin(conf);
     }
     if (conf->has_control) {

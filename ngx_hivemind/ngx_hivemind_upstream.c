@@ -265,7 +265,7 @@ static struct hm_balance_target current_target(const struct ngx_hivemind_peer *p
 /* Returns true if close=failing should abort the attempt. While no endpoint passes, the check
  * itself may be wrong, so in-flight requests stay on failing endpoints, just as new requests go
  * there. */
-static bool is_taken_out(const struct ngx_hivemind_peer *peer)
+static bool is_out_of_rotation(const struct ngx_hivemind_peer *peer)
 {
     return peer->standing == HM_BALANCE_GONE ||
            (peer->standing != HM_BALANCE_GOOD &&
@@ -290,7 +290,7 @@ void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, 
     if (connection == NULL || !table.current) {
         return;
     }
-    if (peer->conf->closes && is_taken_out(peer)) {
+    if (peer->conf->closes && is_out_of_rotation(peer)) {
         ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
                       "hivemind: instance %V was removed from service \"%s\", closing the "
                       "connection (close=failing)",

@@ -9,12 +9,12 @@
 
 /* This worker's cached lookups: for the request's site, for its server, for its service, and for
  * any other name. */
-static struct hm_site asked, of_server, of_service, other;
+static struct hm_site requested, of_server, of_service, other;
 
 const struct hm_site *ngx_hivemind_find_site(ngx_str_t name)
 {
     struct hm_bytes host = {name.data, name.len};
-    return hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &asked);
+    return hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &requested);
 }
 
 const struct hm_site *ngx_http_hivemind_find_service(const struct hm_name *service)
@@ -108,7 +108,7 @@ static bool lacks_headers(const ngx_http_request_t *r)
 
 /* Returns true if the site allows the peer and every client in the forwarding headers. A forged
  * header can only deny access. */
-static bool admits(ngx_http_request_t *r, const struct hm_site *site)
+static bool admits_client(ngx_http_request_t *r, const struct hm_site *site)
 {
     if (!hm_site_is_closed(site)) {
         return true;
@@ -140,8 +140,8 @@ bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemin
         return true;
     }
     const struct hm_site *site = site_of_target(&peer->target, peer->value);
-    return site && admits(r, site) &&
-           (!peer->has_path_route || admits(r, ngx_hivemind_find_site(peer->value)));
+    return site && admits_client(r, site) &&
+           (!peer->has_path_route || admits_client(r, ngx_hivemind_find_site(peer->value)));
 }
 
 bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance_target *target,
@@ -173,12 +173,12 @@ static bool admits_by_header(ngx_http_request_t *r)
     name.size -= name.size && name.data[name.size - 1] == '.';
     return hm_bytes_equal(name,
                           (struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len}) ||
-           admits(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
+           admits_client(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
 }
 
 /* Redirects to another site, preserving the scheme, port and path. Browsers must not cache the
  * redirect forever, or they would loop if it were later reversed. */
-static ngx_int_t redirect(ngx_http_request_t *r, struct hm_bytes target)
+static ngx_int_t redirect_to_site(ngx_http_request_t *r, struct hm_bytes target)
 {
     const char *host = r->headers_in.host ? (char *)r->headers_in.host->value.data : "";
     const char *port = host + strcspn(host, ":");
@@ -201,7 +201,7 @@ static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site)
 {
     struct hm_name service;
     return !hm_site_route_path(site, (struct hm_bytes){r->uri.data, r->uri.len}, &service) ||
-           admits(r, ngx_http_hivemind_find_service(&service));
+           admits_client(r, ngx_http_hivemind_find_service(&service));
 }
 
 static ngx_int_t apply_rules(ngx_http_request_t *r)
@@ -210,12 +210,12 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
         return NGX_DECLINED;
     }
     const struct hm_site *site = ngx_hivemind_find_site(r->headers_in.server);
-    if (!admits(r, site) || !admits(r, site_of_server(r, site)) || !admits_by_header(r) ||
-        !admits_by_route(r, site)) {
+    if (!admits_client(r, site) || !admits_client(r, site_of_server(r, site)) ||
+        !admits_by_header(r) || !admits_by_route(r, site)) {
         return NGX_HTTP_FORBIDDEN;
     }
     struct hm_bytes target = hm_site_target(&ngx_hivemind_table, site, &other);
-    return target.size && r == r->main ? redirect(r, target) : NGX_DECLINED;
+    return target.size && r == r->main ? redirect_to_site(r, target) : NGX_DECLINED;
 }
 
 /* The handler is the last one before the access phase. That is after `return` and `real_ip`, and

@@ -82,16 +82,16 @@ static int choose_by_tls_name(ngx_ssl_conn_t *ssl, int *alert, void *arg)
 {
     ngx_connection_t *c = ngx_ssl_get_connection(ssl);
     const char *text = arg ? NULL : SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
-    ngx_str_t asked = {text ? ngx_strlen(text) : 0, (u_char *)text};
+    ngx_str_t requested = {text ? ngx_strlen(text) : 0, (u_char *)text};
     u_char lower[HM_TABLE_VHOST_MAX];
     if (arg) { /* from 1.29.2 on, where OpenSSL does not know the name yet */
-        asked = *(ngx_str_t *)arg;
+        requested = *(ngx_str_t *)arg;
     }
-    if (c->ssl->handshaked || asked.len == 0 || asked.len > sizeof lower) {
+    if (c->ssl->handshaked || requested.len == 0 || requested.len > sizeof lower) {
         return ngx_http_ssl_servername(ssl, alert, arg);
     }
-    ngx_str_t name = {asked.len, lower};
-    ngx_strlow(lower, asked.data, asked.len);
+    ngx_str_t name = {requested.len, lower};
+    ngx_strlow(lower, requested.data, requested.len);
     ngx_http_core_srv_conf_t *server = server_of_site(c->data, name);
     if (server && wants_certificates(server) && is_foreign_session(ssl, name)) {
         c->ssl->handshake_rejected = 1;

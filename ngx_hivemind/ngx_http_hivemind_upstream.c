@@ -413,16 +413,16 @@ static bool read_target(ngx_http_request_t *r, struct upstream_conf *upstream,
 static void keep_sites_apart(ngx_http_request_t *r, const struct upstream_conf *upstream)
 {
 #if (NGX_HTTP_CACHE)
-    static bool told; /* this worker has logged the warning */
+    static bool reported; /* this worker has logged the warning */
     if (upstream->value.lengths && r->cache && r->cache->keys.nelts > 1) {
         r->upstream->cacheable = 0;
-        if (!told) {
+        if (!reported) {
             ngx_log_error(
                 NGX_LOG_ERR, r->connection->log, 0,
                 "hivemind: responses are not cached, because the cache key is the same for all "
                 "virtual hosts. Set \"proxy_cache_key $scheme://$host$request_uri;\"");
         }
-        told = true;
+        reported = true;
     }
 #endif
 }

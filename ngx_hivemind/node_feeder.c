@@ -169,21 +169,21 @@ static void on_fini(struct hm_module_ctx *)
 }
 
 /* The node authorizes requests by role name, so reject requests addressed to any other name. */
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
-    if (strcmp(question->role, ROLE) != 0) {
+    if (strcmp(request->role, ROLE) != 0) {
         struct hm_reply reply = {.status = HM_DENIED,
                                  .reason = hm_bytes_of_text("send this request to role " ROLE)};
-        hm_module_reply(ctx, question->token, &reply);
+        hm_module_reply(ctx, request->token, &reply);
         return;
     }
-    if (question->number == HM_NGINX_ASK_DIFFERENCES) {
+    if (request->number == HM_NGINX_REQUEST_DIFFERENCES) {
         HM_LOCAL(hm_buf, json);
         hm_local_config_compare(ctx, &json);
-        hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&json)});
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&json)});
         return;
     }
-    hm_https_asked(&only->https, question);
+    hm_https_on_request(&only->https, request);
 }
 
 static void on_written(struct hm_module_ctx *, uint64_t write, const struct hm_reply *answer)
@@ -193,7 +193,7 @@ static void on_written(struct hm_module_ctx *, uint64_t write, const struct hm_r
 
 /* Publishes the replica delays from a store node's status. A store node reports delays only for
  * the datasets that it hosts. */
-static void take_delays(const struct hm_reply *reply)
+static void publish_delays(const struct hm_reply *reply)
 {
     json_t *all = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
     json_t *dataset, *replicas, *replica;
@@ -219,15 +219,15 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 {
     if (!hm_shared_secret_answered(&only->https.secret, ctx, number, reply) &&
         !hm_orders_answered(&only->https, number, reply)) {
-        take_delays(reply);
+        publish_delays(reply);
     }
 }
 
 /* Publishes the router inputs that workers need: the delays, and the location of the host with
  * this nginx's address. */
-static void tell_figures(struct hm_module_ctx *ctx)
+static void publish_router_inputs(struct hm_module_ctx *ctx)
 {
-    static const struct hm_outgoing_request ask = {
+    static const struct hm_outgoing_request request = {
         .role = STORE_ROLE, .number = STORE_STATUS, .timeout_ms = FIGURES_MS};
     struct hm_endpoint_counts *counts = only->counts;
     const struct hm_name *name;
@@ -241,7 +241,7 @@ static void tell_figures(struct hm_module_ctx *ctx)
             hm_location_of_tags(host.tags, host.tag_count, &counts->location);
     }
     if (counts->wants_delays) {
-        (void)!hm_module_request(ctx, &ask, &number);
+        (void)!hm_module_request(ctx, &request, &number);
     }
     counts->wants_location = counts->wants_delays = false;
 }
@@ -249,7 +249,7 @@ static void tell_figures(struct hm_module_ctx *ctx)
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     if (only->counts) {
-        tell_figures(ctx);
+        publish_router_inputs(ctx);
     }
     look_at_networks(only, hm_module_address(ctx));
     if (only->ready && !only->left) {
@@ -263,16 +263,16 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 }
 
 static const struct hm_request_type requests[] = {
-    {HM_NGINX_ASK_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
-    {HM_NGINX_ASK_CERTIFICATES, "list certificates", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_NGINX_ASK_PUBLIC_KEY, "public key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_NGINX_ASK_EXPORT, "export", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_NGINX_ASK_ADD, "add certificate", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_NGINX_ASK_REMOVE, "remove certificate", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_NGINX_ASK_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_NGINX_ASK_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_NGINX_ASK_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_NGINX_ASK_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_CERTIFICATES, "list certificates", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_PUBLIC_KEY, "public key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_EXPORT, "export", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_ADD, "add certificate", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_REMOVE, "remove certificate", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
@@ -291,7 +291,7 @@ static const struct hm_module role = {
     .tick = on_tick,
     .fini = on_fini,
     .requests = requests,
-    .role_request = on_asked,
+    .role_request = on_role_request,
     .written = on_written,
     .role_reply = on_answered,
     .is_serving = on_serves,
@@ -347,7 +347,7 @@ static void on_late(void *user)
     struct hm_node *node = hm_address_monitor_node(feeder->roaming);
     snprintf(how, sizeof how, "%s", hm_address_monitor_waits_for(feeder->roaming));
     if (node) {
-        (void)hm_node_verdict(node, how, sizeof how);
+        (void)hm_node_health_summary(node, how, sizeof how);
     }
     hm_buf_printf(&line, "not ready after %u s, still using the last routing table: %s",
                   LATE_MS / 1000, how);

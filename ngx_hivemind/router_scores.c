@@ -11,9 +11,9 @@
 
 /* Errors are fast, so a failing instance could win on response time. An instance is avoided if
  * this many recent requests show that it fails far more often than the mean. */
-#define FAILS_REQUESTS 4
-#define FAILS_PART     0.5
-#define FAILS_ERRORS   1e6
+#define FAILS_REQUESTS   4
+#define FAILURE_FRACTION 0.5
+#define FAILS_ERRORS     1e6
 
 /* A delay expires after this many polls without an update. Not every store node hosts every
  * dataset. */
@@ -22,8 +22,8 @@
 /* Returns the replication delay in ms, or -1 if the host has no replica. */
 static double delay_of(struct hm_endpoint_counts *counts, const char *dataset, const char *host)
 {
-    uint64_t told = *hm_endpoint_counts_delay(counts, dataset, host);
-    return told && counts->round - (told >> 32) < ROUNDS ? (uint32_t)told : -1.0;
+    uint64_t reported = *hm_endpoint_counts_delay(counts, dataset, host);
+    return reported && counts->round - (reported >> 32) < ROUNDS ? (uint32_t)reported : -1.0;
 }
 
 /* Replaces unknown values (-1): a delay with the largest delay, any other figure with the mean. */
@@ -55,7 +55,7 @@ static void expect_errors(struct hm_score *scores, size_t count)
     mean = mean < ERRORS_MEAN_MAX ? mean : ERRORS_MEAN_MAX;
     for (size_t i = 0; i < count; i++) {
         double own = scores[i].requests, *part = &scores[i].figures[HM_ERRORS];
-        bool fails = own >= FAILS_REQUESTS && *part > mean + FAILS_PART;
+        bool fails = own >= FAILS_REQUESTS && *part > mean + FAILURE_FRACTION;
         *part = fails ? FAILS_ERRORS : (own * *part + ERRORS_BEFORE * mean) / (own + ERRORS_BEFORE);
     }
 }

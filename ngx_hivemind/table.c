@@ -164,14 +164,14 @@ bool hm_table_next(const struct hm_table_reading *reading, uint64_t *cursor, str
 
 struct hm_table_details hm_table_details(const struct hm_table *table)
 {
-    struct hm_table_details facts = {0};
+    struct hm_table_details details = {0};
     if (table->map) {
         const struct hm_table_header *header = header_of(table);
-        facts.generation = __atomic_load_n(&header->generation, __ATOMIC_ACQUIRE);
-        facts.bytes = __atomic_load_n(&header->size, __ATOMIC_RELAXED);
-        facts.whole = __atomic_load_n(&header->whole, __ATOMIC_RELAXED);
-        facts.current = __atomic_load_n(&header->current, __ATOMIC_ACQUIRE);
-        facts.has_rules = __atomic_load_n(&header->ruled, __ATOMIC_ACQUIRE) != 0;
+        details.generation = __atomic_load_n(&header->generation, __ATOMIC_ACQUIRE);
+        details.bytes = __atomic_load_n(&header->size, __ATOMIC_RELAXED);
+        details.whole = __atomic_load_n(&header->whole, __ATOMIC_RELAXED);
+        details.current = __atomic_load_n(&header->current, __ATOMIC_ACQUIRE);
+        details.has_rules = __atomic_load_n(&header->ruled, __ATOMIC_ACQUIRE) != 0;
     }
-    return facts;
+    return details;
 }

@@ -74,7 +74,7 @@ static enum hm_status read_next(struct hm_table_file *file, size_t most, struct 
 
 /* Applies routes to the table, up to the first incomplete or corrupt route. Returns the number
  * of bytes consumed. */
-static size_t take_routes(struct hm_bytes bytes, struct hm_writer *writer)
+static size_t load_routes(struct hm_bytes bytes, struct hm_writer *writer)
 {
     size_t at = 0;
     struct hm_route route;
@@ -91,7 +91,7 @@ static size_t take_routes(struct hm_bytes bytes, struct hm_writer *writer)
     return at;
 }
 
-static enum hm_status take_header(struct hm_table_file *file)
+static enum hm_status load_header(struct hm_table_file *file)
 {
     HM_LOCAL(hm_buf, header);
     enum hm_status status = read_next(file, HEADER_BYTES, &header);
@@ -110,11 +110,11 @@ static enum hm_status take_header(struct hm_table_file *file)
 static enum hm_status read_on(struct hm_table_file *file, struct hm_writer *writer)
 {
     HM_LOCAL(hm_buf, chunk);
-    enum hm_status status = file->read_bytes == 0 ? take_header(file) : HM_OK;
+    enum hm_status status = file->read_bytes == 0 ? load_header(file) : HM_OK;
     size_t most = CHUNK_BYTES;
     while (status == HM_OK && file->read_bytes > 0) {
         status = read_next(file, most, &chunk);
-        size_t used = status == HM_OK && chunk.size ? take_routes(hm_buf_view(&chunk), writer) : 0;
+        size_t used = status == HM_OK && chunk.size ? load_routes(hm_buf_view(&chunk), writer) : 0;
         file->read_bytes += used;
         if (used == 0 && chunk.size == most && most < CHUNK_BYTES_MAX) {
             most *= 2; /* the next route is larger */
@@ -189,7 +189,7 @@ static void copy_table(struct hm_table_file *file, const struct hm_table *table)
 }
 
 /* Writes the whole table to a new file, which then replaces the old one by rename. */
-static enum hm_status write_anew(struct hm_table_file *file)
+static enum hm_status rewrite_file(struct hm_table_file *file)
 {
     char beside[PATH_MAX];
     if (snprintf(beside, sizeof beside, "%s.new", file->path) >= (int)sizeof beside) {
@@ -223,7 +223,7 @@ static enum hm_status write_anew(struct hm_table_file *file)
     return HM_OK;
 }
 
-void hm_table_file_take(struct hm_table_file *file, struct hm_writer *writer)
+void hm_table_file_collect(struct hm_table_file *file, struct hm_writer *writer)
 {
     hm_buf_set(&file->changes, hm_buf_view(&writer->changes));
     hm_buf_reuse(&writer->changes, CHUNK_BYTES);
@@ -240,7 +240,7 @@ enum hm_status hm_table_file_write(struct hm_table_file *file)
     enum hm_status status = file->writing ? write_out(file->write_fd, &file->changes) : HM_OK;
     if (status == HM_OK && file->whole.size) {
         stop_writing(file);
-        status = write_anew(file);
+        status = rewrite_file(file);
     }
     int error = errno;
     if (status != HM_OK) {

@@ -27,7 +27,7 @@ struct hm_table_file {
 HM_MUST_USE enum hm_status hm_table_file_read(struct hm_table_file *file, struct hm_writer *writer);
 
 /* Collects the pending changes for the next write, or the whole table for the first write. */
-void hm_table_file_take(struct hm_table_file *file, struct hm_writer *writer);
+void hm_table_file_collect(struct hm_table_file *file, struct hm_writer *writer);
 
 /* Writes the collected data. May run on another thread, because the disk may be slow. A failure
  * (HM_DENIED, HM_NO_SPACE, HM_IO, with errno) leaves an older but valid file, and the next call

@@ -80,11 +80,12 @@ static enum hm_status put_kind(struct hm_buf *out, const struct hm_table *table,
 enum hm_status hm_table_json(const struct hm_table *table, struct hm_buf *out)
 {
     size_t size = out->size;
-    struct hm_table_details facts = hm_table_details(table);
+    struct hm_table_details details = hm_table_details(table);
     hm_buf_printf(out,
                   "{\"generation\":%" PRIu64 ",\"complete\":%s,\"bytes\":%" PRIu64
                   ",\"bytes_max\":%zu,\"services\":[",
-                  facts.generation, facts.whole ? "true" : "false", facts.bytes, table->map_bytes);
+                  details.generation, details.whole ? "true" : "false", details.bytes,
+                  table->map_bytes);
     enum hm_status status = put_kind(out, table, HM_ROUTE_SERVICE);
     if (status == HM_OK) {
         hm_buf_append_text(out, "],\"vhosts\":[");
@@ -122,10 +123,10 @@ void hm_table_metrics(const struct hm_table *table, const struct hm_endpoint_cou
     static const struct hm_metric changes = {"hivemind_nginx_table_changes_total",
                                              "Changes to the routing table", HM_METRIC_COUNTER, 0};
     HM_LOCAL(hm_metrics, metrics);
-    struct hm_table_details facts = hm_table_details(table);
-    hm_metrics_add(&metrics, &complete, NULL, 0, facts.whole);
-    hm_metrics_add(&metrics, &bytes, NULL, 0, facts.bytes);
-    hm_metrics_add(&metrics, &changes, NULL, 0, facts.generation);
+    struct hm_table_details details = hm_table_details(table);
+    hm_metrics_add(&metrics, &complete, NULL, 0, details.whole);
+    hm_metrics_add(&metrics, &bytes, NULL, 0, details.bytes);
+    hm_metrics_add(&metrics, &changes, NULL, 0, details.generation);
     if (counts) {
         hm_endpoint_counts_report(counts, &metrics);
     }

@@ -23,7 +23,7 @@ static unsigned class_of(uint64_t bytes)
     return class;
 }
 
-static void add_place(struct hm_places *places, uint64_t place)
+static void add_free_block(struct hm_free_blocks *places, uint64_t place)
 {
     HM_APPEND(places->items, places->count) = (uint32_t)place;
 }
@@ -37,16 +37,16 @@ static void reuse_freed(struct hm_writer *writer)
     __atomic_store_n(&header->reuses, header->reuses + 1, __ATOMIC_RELEASE);
     __atomic_thread_fence(__ATOMIC_SEQ_CST);
     for (unsigned class = 0; class < HM_WRITER_CLASSES; class ++) {
-        struct hm_places *freed = &writer->freed[class];
+        struct hm_free_blocks *freed = &writer->freed[class];
         for (size_t i = 0; i < freed->count; i++) {
-            add_place(&writer->free[class], freed->items[i]);
+            add_free_block(&writer->free[class], freed->items[i]);
         }
         freed->count = 0;
     }
 }
 
 /* Takes a free place of this size class, splitting a larger one if necessary; 0: there is none. */
-static uint64_t take_free(struct hm_writer *writer, unsigned class)
+static uint64_t allocate_free_block(struct hm_writer *writer, unsigned class)
 {
     unsigned from = class;
     while (from < HM_WRITER_CLASSES && writer->free[from].count == 0) {
@@ -58,25 +58,25 @@ static uint64_t take_free(struct hm_writer *writer, unsigned class)
     uint64_t place = writer->free[from].items[--writer->free[from].count];
     while (from > class) {
         from--;
-        add_place(&writer->free[from], place + (1ull << from));
+        add_free_block(&writer->free[from], place + (1ull << from));
     }
     return place;
 }
 
 /* Allocates the memory now, so that a later write cannot fail with SIGBUS. */
-static bool grow(int fd, uint64_t from, uint64_t to)
+static bool grow_table(int fd, uint64_t from, uint64_t to)
 {
     return posix_fallocate(fd, (off_t)from, (off_t)(to - from)) == 0;
 }
 
-static uint64_t take_new(struct hm_writer *writer, unsigned class)
+static uint64_t allocate_new_block(struct hm_writer *writer, unsigned class)
 {
     struct hm_table_header *header = header_of(writer->table);
     uint64_t bytes = (uint64_t)UNIT << class, end = writer->end + bytes;
     if (end > header->size) {
         uint64_t size = end > header->size + GROWTH_BYTES ? end : header->size + GROWTH_BYTES;
         size = hm_min(size, writer->table->map_bytes);
-        if (end > size || !grow(writer->table->fd, header->size, size)) {
+        if (end > size || !grow_table(writer->table->fd, header->size, size)) {
             return 0;
         }
         __atomic_store_n(&header->size, size, __ATOMIC_RELEASE);
@@ -87,7 +87,7 @@ static uint64_t take_new(struct hm_writer *writer, unsigned class)
 }
 
 /* Allocates `bytes`. Returns the place in units; 0: no memory. */
-static uint64_t take_place(struct hm_writer *writer, uint64_t bytes)
+static uint64_t allocate_block(struct hm_writer *writer, uint64_t bytes)
 {
     unsigned class = class_of(bytes);
     if (class >= HM_WRITER_CLASSES) {
@@ -96,18 +96,18 @@ static uint64_t take_place(struct hm_writer *writer, uint64_t bytes)
     if (writer->free[class].count == 0 && writer->freed[class].count > 0) {
         reuse_freed(writer);
     }
-    uint64_t place = take_free(writer, class);
-    place = place ? place : take_new(writer, class);
+    uint64_t place = allocate_free_block(writer, class);
+    place = place ? place : allocate_new_block(writer, class);
     if (place == 0) {
         reuse_freed(writer);
-        place = take_free(writer, class);
+        place = allocate_free_block(writer, class);
     }
     return place;
 }
 
-static void free_place(struct hm_writer *writer, uint64_t place, uint64_t bytes)
+static void free_block(struct hm_writer *writer, uint64_t place, uint64_t bytes)
 {
-    add_place(&writer->freed[class_of(bytes)], place);
+    add_free_block(&writer->freed[class_of(bytes)], place);
 }
 
 /* ---- memory state after the previous writer ---- */
@@ -130,7 +130,7 @@ static void free_gap(struct hm_writer *writer, uint64_t from, uint64_t to)
         while (class + 1 < HM_WRITER_CLASSES && from + (2ull << class) <= to) {
             class ++;
         }
-        add_place(&writer->freed[class], from);
+        add_free_block(&writer->freed[class], from);
         from += 1ull << class;
     }
 }
@@ -167,7 +167,7 @@ static void find_memory(struct hm_writer *writer)
 
 /* Locks the table for this process. A lock of flock(2) would be shared by every process that
  * inherited the descriptor. */
-static bool lock(const struct hm_table *table, short type)
+static bool lock_table(const struct hm_table *table, short type)
 {
     struct flock lock = {.l_type = type, .l_whence = SEEK_SET};
     return fcntl(table->fd, F_SETLK, &lock) == 0;
@@ -178,7 +178,7 @@ enum hm_status hm_writer_open(struct hm_writer *writer, struct hm_table *table)
     if (!table->map) {
         return HM_NOT_FOUND;
     }
-    if (!lock(table, F_WRLCK)) {
+    if (!lock_table(table, F_WRLCK)) {
         return errno == EAGAIN || errno == EACCES ? HM_BUSY : HM_IO;
     }
     if (!hm_table_map(table, true)) {
@@ -197,7 +197,7 @@ void hm_writer_close(struct hm_writer *writer)
     }
     hm_buf_fini(&writer->changes);
     if (writer->table) {
-        (void)!lock(writer->table, F_UNLCK);
+        (void)!lock_table(writer->table, F_UNLCK);
         (void)!hm_table_map(writer->table, false);
     }
     *writer = (struct hm_writer){0};
@@ -234,7 +234,7 @@ static bool renew_index(struct hm_writer *writer)
     while ((1ull << log) < writer->routes * 2 + 2) {
         log++;
     }
-    uint64_t bytes = sizeof *old << log, place = take_place(writer, bytes);
+    uint64_t bytes = sizeof *old << log, place = allocate_block(writer, bytes);
     if (place == 0) {
         return false;
     }
@@ -249,9 +249,9 @@ static bool renew_index(struct hm_writer *writer)
             *free_slot(slots, 1ull << log, key.hash) = old[i];
         }
     }
-    uint64_t old_place = (uint64_t)((const uint8_t *)old - writer->table->map) / UNIT;
+    uint64_t old_block = (uint64_t)((const uint8_t *)old - writer->table->map) / UNIT;
     __atomic_store_n(&header_of(writer->table)->index, place << 8 | log, __ATOMIC_RELEASE);
-    free_place(writer, old_place, count * sizeof *old);
+    free_block(writer, old_block, count * sizeof *old);
     writer->taken = writer->routes;
     return true;
 }
@@ -274,21 +274,22 @@ static uint64_t *new_slot(struct hm_writer *writer, uint64_t hash)
 
 static uint64_t write_route(struct hm_writer *writer, struct hm_bytes route)
 {
-    uint64_t place = take_place(writer, route.size);
+    uint64_t place = allocate_block(writer, route.size);
     if (place) {
         memcpy(writer->table->map + place * UNIT, route.data, route.size);
     }
     return place;
 }
 
-static enum hm_status replace(struct hm_writer *writer, uint64_t *at, const struct hm_route *old,
-                              uint64_t hash, struct hm_bytes route)
+static enum hm_status replace_route(struct hm_writer *writer, uint64_t *at,
+                                    const struct hm_route *old, uint64_t hash,
+                                    struct hm_bytes route)
 {
-    uint64_t old_place = *at & UINT32_MAX, place = write_route(writer, route);
+    uint64_t old_block = *at & UINT32_MAX, place = write_route(writer, route);
     if (place == 0 && class_of(route.size) > class_of(old->size)) {
         return HM_FULL;
     }
-    free_place(writer, old_place, old->size);
+    free_block(writer, old_block, old->size);
     if (place == 0) {
         /* Reuse the memory of the old route. For an instant readers find neither. */
         set_slot(writer, at, SLOT_GONE);
@@ -313,7 +314,7 @@ enum hm_status hm_writer_put(struct hm_writer *writer, struct hm_bytes bytes)
     bool had_rules = at && hm_route_rules(&old).size, has_rules = hm_route_rules(&route).size;
     count_ruled(writer, has_rules);
     if (at) {
-        enum hm_status status = replace(writer, at, &old, key.hash, bytes);
+        enum hm_status status = replace_route(writer, at, &old, key.hash, bytes);
         count_ruled(writer, status == HM_OK ? -had_rules : -has_rules);
         if (status != HM_OK) {
             return status;
@@ -338,7 +339,7 @@ void hm_writer_remove(struct hm_writer *writer, const struct hm_route_key *key)
     uint64_t *at = hm_table_slot(writer->table, key, &old);
     if (at) {
         HM_ASSERT(writer->routes > 0);
-        free_place(writer, *at & UINT32_MAX, old.size);
+        free_block(writer, *at & UINT32_MAX, old.size);
         set_slot(writer, at, SLOT_GONE);
         count_ruled(writer, -(hm_route_rules(&old).size > 0));
         writer->routes--;

@@ -9,13 +9,14 @@ static const struct hm_authorization_record_path all_lites_path = {"all-lites"};
 
 static inline void set_permit_record(struct hm_state *state,
                                      struct hm_authorization_record_path path,
-                                     const struct hm_permit *permit)
+                                     const struct hm_authorization *authorization)
 {
     HM_LOCAL(hm_buf, value);
     struct hm_name scope = hm_name_of(HM_SCOPE_PERMITS);
     struct hm_bytes key = hm_bytes_of_text(path.text);
-    if (permit) {
-        hm_message_encode(&value, &(struct hm_message){.kind = HM_MSG_permit, .permit = *permit});
+    if (authorization) {
+        hm_message_encode(&value, &(struct hm_message){.kind = HM_MSG_authorization,
+                                                       .authorization = *authorization});
         hm_records_put(&state->view.records, &scope, key, hm_buf_view(&value), state->view.index);
     } else {
         hm_records_delete(&state->view.records, &scope, key, state->view.index);
@@ -28,25 +29,25 @@ static inline bool lend_authorization(struct hm_state *state, const struct hm_me
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_role_set roles = hm_authorization_wanted(member);
-    struct hm_permit permit;
-    if (hm_authorization_of_key(&state->view, &member->id, &arena, &permit) ||
-        hm_authorization_of_name(&state->view, &member->name, &arena, &permit)) {
+    struct hm_authorization authorization;
+    if (hm_authorization_of_key(&state->view, &member->id, &arena, &authorization) ||
+        hm_authorization_of_name(&state->view, &member->name, &arena, &authorization)) {
         return false;
     }
-    permit = (struct hm_permit){.name = member->name,
-                                .key.id = hm_key_id_in(&member->id),
-                                .addr = member->addr,
-                                .roles = roles.items,
-                                .roles_count = roles.count,
-                                .is_control = hm_member_has_role(member, "control")};
+    authorization = (struct hm_authorization){.name = member->name,
+                                              .key.id = hm_key_id_in(&member->id),
+                                              .addr = member->addr,
+                                              .roles = roles.items,
+                                              .roles_count = roles.count,
+                                              .is_control = hm_member_has_role(member, "control")};
     struct hm_role_set held = {.count = 0};
-    permit.had =
-        hm_authorization_roles_had(&permit) | hm_authorization_add_held_roles(&permit, &held);
-    permit.held_roles = held.items;
-    permit.held_roles_count = held.count;
-    set_permit_record(state, hm_authorization_path("node", &member->name), &permit);
+    authorization.had = hm_authorization_roles_had(&authorization) |
+                        hm_authorization_add_held_roles(&authorization, &held);
+    authorization.held_roles = held.items;
+    authorization.held_roles_count = held.count;
+    set_permit_record(state, hm_authorization_path("node", &member->name), &authorization);
     set_permit_record(state, hm_authorization_key_path(&member->id),
-                      &(struct hm_permit){.name = member->name});
+                      &(struct hm_authorization){.name = member->name});
     return true;
 }
 
@@ -76,7 +77,7 @@ static inline void apply_with_authorized_joins(struct hm_replica *replica,
         hm_message_decode_only(entry->request, HM_MSG_request_keep, &arena, &request) == HM_OK &&
         !hm_authorization_allows_all_lites(&state->view);
     if (lends_to_lites) {
-        set_permit_record(state, all_lites_path, &(struct hm_permit){0});
+        set_permit_record(state, all_lites_path, &(struct hm_authorization){0});
     }
     HM_FILTER(joiners, count, joiner, lend_authorization(state, &joiner->member));
     hm_replica_apply(replica, entry, 0, out);

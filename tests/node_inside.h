@@ -14,7 +14,7 @@ static inline const struct hm_partial_view *hm_node_slice(const struct hm_node *
 /* The lite hosts that it keeps. */
 static inline const struct hm_lite_leases *hm_node_keeper(const struct hm_node *node)
 {
-    return &node->keeper;
+    return &node->lite_leases;
 }
 
 /* Of the event log; 0 where the node has none. */

@@ -89,14 +89,14 @@ static inline void receive_frame(struct hm_node *node, hm_ms now, const struct h
 }
 
 /* The leader tests whether it can reach a joining node with a secret call number, which the reply
- * must repeat. Stores that number in `call` if the output `act` contains such a test. */
-static inline void note_reach_call(const struct hm_io_action *act, uint64_t *call)
+ * must repeat. Stores that number in `call` if the output `action` contains such a test. */
+static inline void note_reach_call(const struct hm_io_action *action, uint64_t *call)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_reader in = hm_reader_of(act->bytes);
+    struct hm_reader in = hm_reader_of(action->bytes);
     struct hm_peer sender;
     struct hm_message message;
-    if (act->kind != HM_IO_ACTION_SEND || !act->stream || !hm_envelope_get(&in, &sender)) {
+    if (action->kind != HM_IO_ACTION_SEND || !action->stream || !hm_envelope_get(&in, &sender)) {
         return;
     }
     while (hm_reader_left(&in) && hm_message_decode(&in, &arena, &message) == HM_OK) {

@@ -3,7 +3,7 @@
 #include <endian.h>
 #include <string.h>
 
-static uint64_t rotate(uint64_t value, unsigned bits)
+static uint64_t rotate_left(uint64_t value, unsigned bits)
 {
     return value << bits | value >> (64 - bits);
 }
@@ -29,51 +29,51 @@ static uint64_t load_rest(struct hm_bytes bytes)
     return rest;
 }
 
-static inline void mix(uint64_t v[4])
+static inline void sip_round(uint64_t v[4])
 {
     v[0] += v[1];
     v[2] += v[3];
-    v[1] = rotate(v[1], 13) ^ v[0];
-    v[3] = rotate(v[3], 16) ^ v[2];
-    v[0] = rotate(v[0], 32);
+    v[1] = rotate_left(v[1], 13) ^ v[0];
+    v[3] = rotate_left(v[3], 16) ^ v[2];
+    v[0] = rotate_left(v[0], 32);
     v[2] += v[1];
     v[0] += v[3];
-    v[1] = rotate(v[1], 17) ^ v[2];
-    v[3] = rotate(v[3], 21) ^ v[0];
-    v[2] = rotate(v[2], 32);
+    v[1] = rotate_left(v[1], 17) ^ v[2];
+    v[3] = rotate_left(v[3], 21) ^ v[0];
+    v[2] = rotate_left(v[2], 32);
 }
 
-static inline void take_word(uint64_t v[4], uint64_t word)
+static inline void absorb_word(uint64_t v[4], uint64_t word)
 {
     v[3] ^= word;
-    mix(v);
-    mix(v);
+    sip_round(v);
+    sip_round(v);
     v[0] ^= word;
 }
 
-static inline uint64_t siphash(uint64_t key_low, uint64_t key_high, struct hm_bytes bytes)
+static inline uint64_t compute_siphash(uint64_t key_low, uint64_t key_high, struct hm_bytes bytes)
 {
     uint64_t v[4] = {0x736f6d6570736575u ^ key_low, 0x646f72616e646f6du ^ key_high,
                      0x6c7967656e657261u ^ key_low, 0x7465646279746573u ^ key_high};
     for (size_t i = 0; i + 8 <= bytes.size; i += 8) {
-        take_word(v, load_word(bytes.data + i));
+        absorb_word(v, load_word(bytes.data + i));
     }
-    take_word(v, (uint64_t)bytes.size << 56 | load_rest(bytes));
+    absorb_word(v, (uint64_t)bytes.size << 56 | load_rest(bytes));
     v[2] ^= 0xff;
     for (int i = 0; i < 4; i++) {
-        mix(v);
+        sip_round(v);
     }
     return v[0] ^ v[1] ^ v[2] ^ v[3];
 }
 
 uint64_t hm_hash(uint64_t seed, struct hm_bytes bytes)
 {
-    return siphash(seed, ~seed, bytes);
+    return compute_siphash(seed, ~seed, bytes);
 }
 
 uint64_t hm_siphash(const uint64_t key[2], struct hm_bytes bytes)
 {
-    return siphash(key[0], key[1], bytes);
+    return compute_siphash(key[0], key[1], bytes);
 }
 
 uint64_t hm_hash_id(uint64_t seed, const struct hm_id *id)
@@ -82,7 +82,7 @@ uint64_t hm_hash_id(uint64_t seed, const struct hm_id *id)
 }
 
 /* The SplitMix64 finalizer: every output bit depends on every input bit. */
-static uint64_t spread(uint64_t number)
+static uint64_t finalize_bits(uint64_t number)
 {
     number = (number ^ number >> 30) * 0xbf58476d1ce4e5b9u;
     number = (number ^ number >> 27) * 0x94d049bb133111ebu;
@@ -91,8 +91,8 @@ static uint64_t spread(uint64_t number)
 
 uint64_t hm_hash_addr(const struct hm_addr *addr)
 {
-    uint64_t first = spread(load_word(addr->ip) + addr->port * 0x9e3779b97f4a7c15u);
-    return addr->family == 4 ? first : spread(first ^ load_word(addr->ip + 8));
+    uint64_t first = finalize_bits(load_word(addr->ip) + addr->port * 0x9e3779b97f4a7c15u);
+    return addr->family == 4 ? first : finalize_bits(first ^ load_word(addr->ip + 8));
 }
 
 uint64_t hm_hash_name_nocase(const struct hm_name *name)

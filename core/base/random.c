@@ -5,7 +5,7 @@
 #include <string.h>
 
 /* SplitMix64, which the authors of xoshiro recommend for seeding. */
-static uint64_t splitmix(uint64_t *seed)
+static uint64_t splitmix64_next(uint64_t *seed)
 {
     uint64_t z = *seed += 0x9e3779b97f4a7c15u;
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
@@ -16,11 +16,11 @@ static uint64_t splitmix(uint64_t *seed)
 void hm_random_init(struct hm_random *random, uint64_t seed)
 {
     for (size_t i = 0; i < 4; i++) {
-        random->state[i] = splitmix(&seed);
+        random->state[i] = splitmix64_next(&seed);
     }
 }
 
-static uint64_t rotate(uint64_t value, unsigned bits)
+static uint64_t rotate_left(uint64_t value, unsigned bits)
 {
     return value << bits | value >> (64 - bits);
 }
@@ -28,14 +28,14 @@ static uint64_t rotate(uint64_t value, unsigned bits)
 uint64_t hm_random_u64(struct hm_random *random)
 {
     uint64_t *s = random->state;
-    uint64_t result = rotate(s[1] * 5, 7) * 9;
+    uint64_t result = rotate_left(s[1] * 5, 7) * 9;
     uint64_t shifted = s[1] << 17;
     s[2] ^= s[0];
     s[3] ^= s[1];
     s[1] ^= s[2];
     s[0] ^= s[3];
     s[2] ^= shifted;
-    s[3] = rotate(s[3], 45);
+    s[3] = rotate_left(s[3], 45);
     return result;
 }
 

@@ -97,7 +97,7 @@ void hm_text_put_word(struct hm_buf *out, const char *word)
 
 /* Formats the printf conversion that starts at `at` and consumes its arguments. Returns a
  * pointer to the conversion's last character. */
-static const char *convert(char text[TEXT_BYTES], const char *at, va_list *arguments)
+static const char *format_conversion(char text[TEXT_BYTES], const char *at, va_list *arguments)
 {
     char conversion[16];
     va_list copy;
@@ -135,7 +135,8 @@ static void put_formatted(struct hm_buf *out, const char *format, va_list given,
         is_command |= strncmp(at, "; ", 2) == 0;
         if (*at != '%') {
             hm_put_u8(out, (uint8_t)*at);
-        } else if (*(at = convert(text, at, &arguments)) != 's' || (is_command && is_comment)) {
+        } else if (*(at = format_conversion(text, at, &arguments)) != 's' ||
+                   (is_command && is_comment)) {
             hm_buf_append_text(out, text);
         } else if (!is_command) {
             for (const char *letter = text; *letter; letter++) {

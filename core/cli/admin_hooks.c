@@ -89,8 +89,8 @@ static bool query_node(struct hm_admin_call *call, const struct hm_message *requ
     if (!call->client || call->failure != HM_OK) {
         return false;
     }
-    enum hm_status status = hm_control_ask(call->client, request, call->timeout_ms + wait_ms, want,
-                                           &call->arena, reply);
+    enum hm_status status = hm_control_request(call->client, request, call->timeout_ms + wait_ms,
+                                               want, &call->arena, reply);
     if (status != HM_OK && reply->kind != HM_MSG_answer) {
         call->failure = status;
     }
@@ -104,14 +104,15 @@ const char *hm_admin_status_field(struct hm_admin_call *call, const char *key)
         reply.kind != HM_MSG_status_reply) {
         return NULL;
     }
-    const struct hm_pair *field = HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count,
-                                          one, hm_text_is(one->key, key));
+    const struct hm_pair *field =
+        HM_FIND(reply.status_reply.details, reply.status_reply.details_count, one,
+                hm_text_is(one->key, key));
     return field ? hm_arena_text(&call->arena, (const char *)field->value.data, field->value.size)
                  : NULL;
 }
 
 /* Finds the ID of the connected node. Returns false if the node does not have the role. */
-static bool find_own_id(struct hm_admin_call *call, struct hm_id *out)
+static bool find_local_id(struct hm_admin_call *call, struct hm_id *out)
 {
     struct hm_message reply;
     const struct hm_message query = HM_MSG(members_query, .role = call->role);
@@ -132,11 +133,11 @@ enum hm_status hm_admin_request(struct hm_admin_call *call, uint32_t number, con
     const uint32_t total_ms = call->timeout_ms + wait_ms;
     /* A forwarding node times out before this command does, so that its reason arrives in time. */
     struct hm_message request =
-        HM_MSG(role_ask, .role = call->role, .timeout_ms = total_ms - total_ms / 8,
+        HM_MSG(role_call, .role = call->role, .timeout_ms = total_ms - total_ms / 8,
                .number = number, .body = {body, size});
     struct hm_message message;
     *reply = (struct hm_cli_reply){.status = HM_UNREACHABLE, .reason = "the node does not respond"};
-    if (call->stays_local && !find_own_id(call, &request.role_ask.node)) {
+    if (call->stays_local && !find_local_id(call, &request.role_call.node)) {
         return reply->status;
     }
     if (query_node(call, &request, wait_ms, HM_MSG_answer, &message)) {

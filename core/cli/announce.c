@@ -187,7 +187,7 @@ static void put_service(const struct arguments *own, struct hm_buf *out)
 /* Adds a service with a check command to the configuration. Commands are accepted only from the
  * configuration, which only root can write, so that access to the node or its socket does not
  * allow running commands. For other users, prints the lines to add. */
-static int declare(const struct hm_given *given)
+static int declare_service(const struct hm_given *given)
 {
     const struct arguments *own = given->own;
     const struct hm_name *service = &own->announce.service;
@@ -334,7 +334,7 @@ static int take_over_vhosts(struct hm_given *given, const struct hm_announce *an
 {
     struct hm_message reply;
     struct hm_message request =
-        HM_MSG(take, .service = announce->service, .vhosts = announce->vhosts,
+        HM_MSG(takeover, .service = announce->service, .vhosts = announce->vhosts,
                .vhosts_count = announce->vhosts_count, .timeout_ms = announce->timeout_ms);
     return hm_client_answer(&given->client, &request, announce->timeout_ms, HM_MSG_answer, &reply);
 }
@@ -352,8 +352,8 @@ static bool query_quietly(struct hm_given *given, const struct hm_message *query
                           enum hm_message_kind want, struct hm_message *reply)
 {
     struct hm_client *client = &given->client;
-    return hm_control_ask(&client->control, query, client->timeout_ms, want, &client->arena,
-                          reply) == HM_OK;
+    return hm_control_request(&client->control, query, client->timeout_ms, want, &client->arena,
+                              reply) == HM_OK;
 }
 
 /* True if no other host announces the service. Another host may have given the service its virtual
@@ -374,8 +374,8 @@ static struct hm_bytes find_zone(struct hm_given *given)
     const struct hm_bytes prefix = hm_bytes_of_text("dns.zone.");
     struct hm_bytes zone = {0};
     if (query_quietly(given, &query, HM_MSG_status_reply, &reply)) {
-        for (uint32_t i = 0; i < reply.status_reply.facts_count && zone.size == 0; i++) {
-            struct hm_bytes key = reply.status_reply.facts[i].key;
+        for (uint32_t i = 0; i < reply.status_reply.details_count && zone.size == 0; i++) {
+            struct hm_bytes key = reply.status_reply.details[i].key;
             if (hm_bytes_begin(key, prefix)) {
                 zone = (struct hm_bytes){key.data + prefix.size, key.size - prefix.size};
             }
@@ -395,15 +395,16 @@ static void hint_at_vhost(struct hm_given *given, const struct hm_name *service)
 
 /* Returns this host's current instance of the service, in `arena`. Returns NULL if there is none
  * or the query fails. */
-static const struct hm_instance_view *
-find_own(struct hm_given *given, const struct hm_announce *announce, struct hm_arena *arena)
+static const struct hm_instance_view *find_local_instance(struct hm_given *given,
+                                                          const struct hm_announce *announce,
+                                                          struct hm_arena *arena)
 {
     struct hm_client *client = &given->client;
     struct hm_message reply;
     const struct hm_message query =
         HM_MSG(instances_query, .service = announce->service, .own = true);
-    return hm_control_ask(&client->control, &query, hm_min(client->timeout_ms, HINT_MS),
-                          HM_MSG_instances_reply, arena, &reply) == HM_OK
+    return hm_control_request(&client->control, &query, hm_min(client->timeout_ms, HINT_MS),
+                              HM_MSG_instances_reply, arena, &reply) == HM_OK
                ? HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count,
                          one, one->addr.port == announce->port)
                : NULL;
@@ -544,7 +545,7 @@ static bool report_name_conflicts(struct hm_given *given, const struct hm_announ
         hm_buf_append(&names, announce->vhosts[i].name.data, announce->vhosts[i].name.size);
         hm_put_u8(&names, '\n');
     }
-    query = HM_MSG(role_ask, .role = hm_name_of("dns"), .number = number,
+    query = HM_MSG(role_call, .role = hm_name_of("dns"), .number = number,
                    .timeout_ms = given->client.timeout_ms / 2, .body = hm_buf_view(&names));
     if (query_quietly(given, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK) {
         while (hm_text_line(&reply.answer.data, &line)) {
@@ -592,7 +593,7 @@ static int run_announce(struct hm_given *given)
     }
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     if (code == EXIT_OK && own->announce.port && own->command) {
-        code = declare(given);
+        code = declare_service(given);
         request.announce.weight = 0; /* set in the configuration file */
         request.announce.tags_count = 0;
     }
@@ -602,7 +603,7 @@ static int run_announce(struct hm_given *given)
     struct hm_change_report report = {0};
     HM_LOCAL(hm_arena, old);
     HM_LOCAL(hm_arena, new);
-    const struct hm_instance_view *before = find_own(given, &own->announce, &old);
+    const struct hm_instance_view *before = find_local_instance(given, &own->announce, &old);
     code = hm_change_request(given, &request, own->announce.service.text, "", &report);
     if (hm_given_option(given, KEY_PUBLIC) && request.announce.tags_count &&
         !hm_addr_is_none(&report.addr)) {
@@ -624,7 +625,7 @@ static int run_announce(struct hm_given *given)
     if (!given->options.json && !hm_addr_is_none(&report.addr)) {
         bool hints = own->announce.vhosts_count == 0 && has_role(&report, "nginx");
         bool has_dns = has_role(&report, "dns");
-        hints = !warn_unserved(before, find_own(given, &own->announce, &new)) && hints;
+        hints = !warn_unserved(before, find_local_instance(given, &own->announce, &new)) && hints;
         hm_warn_closed(&own->announce.service, &report.addr);
         warn_mixed(given, &own->announce, &report.addr);
         if (has_dns) {
@@ -654,7 +655,7 @@ const struct hm_command hm_command_announce = {
     .alone_with = KEY_LABEL,
     .example = "web 8080",
     .options = options,
-    .own_bytes = sizeof(struct arguments),
+    .context_bytes = sizeof(struct arguments),
     .option = parse_option,
     .check = check_announce,
     .run = run_announce,

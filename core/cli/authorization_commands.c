@@ -26,7 +26,8 @@ struct arguments {
 };
 
 /* Returns what the operator can do about a refusal of the state machine. */
-static const char *advise(const struct hm_key_command *command, const struct hm_answer *answer)
+static const char *refusal_advice(const struct hm_key_command *command,
+                                  const struct hm_answer *answer)
 {
     if (command->what == HM_KEYS_ALLOW) {
         return answer->status == HM_NOT_FOUND
@@ -52,10 +53,10 @@ static int send_to_leader(struct hm_given *given, struct hm_key_command command,
     int code;
     command.timeout_ms = given->options.timeout_ms;
     do {
-        code =
-            hm_client_ask(&given->client,
-                          &(struct hm_message){.kind = HM_MSG_key_command, .key_command = command},
-                          given->options.timeout_ms + WAIT_MS, HM_MSG_answer, &reply);
+        code = hm_client_request(
+            &given->client,
+            &(struct hm_message){.kind = HM_MSG_key_command, .key_command = command},
+            given->options.timeout_ms + WAIT_MS, HM_MSG_answer, &reply);
     } while (code == EXIT_OK && reply.answer.status == HM_BUSY &&
              nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL) == 0);
     if (code != EXIT_OK) {
@@ -63,7 +64,7 @@ static int send_to_leader(struct hm_given *given, struct hm_key_command command,
     }
     *out = reply.answer;
     if (out->status != HM_OK) {
-        hm_complain("%.*s%s", HM_TEXT(out->reason), advise(&command, out));
+        hm_complain("%.*s%s", HM_TEXT(out->reason), refusal_advice(&command, out));
     }
     return hm_status_exit_code((enum hm_status)out->status);
 }
@@ -140,10 +141,11 @@ static int run_allow(struct hm_given *given)
         hm_buf_append_text(&text, command->undo
                                       ? "New lite clients need `hivemind allow NAME lite KEY`.\n"
                                       : "Any lite client with the cluster key may register.\n");
-    } else if (hm_message_decode_only(answer.data, HM_MSG_permit, &arena, &result) == HM_OK) {
-        hm_buf_printf(&text, "Allowed roles of %s: ", result.permit.name.text);
-        put_labels(result.permit.roles, result.permit.roles_count, 0, &text);
-        hm_buf_append_text(&text, result.permit.roles_count ? "\n" : "none\n");
+    } else if (hm_message_decode_only(answer.data, HM_MSG_authorization, &arena, &result) ==
+               HM_OK) {
+        hm_buf_printf(&text, "Allowed roles of %s: ", result.authorization.name.text);
+        put_labels(result.authorization.roles, result.authorization.roles_count, 0, &text);
+        hm_buf_append_text(&text, result.authorization.roles_count ? "\n" : "none\n");
     } else {
         hm_buf_printf(&text, "Updated the authorization of %s.\n", command->name.text);
     }
@@ -178,7 +180,7 @@ static void check_allow(struct hm_given *given, struct argp_state *state)
         own->roles[command->roles_count++].name = hm_name_of(HM_ROLE_LITE);
         return;
     }
-    for (size_t i = 1; i < HM_COMMAND_WORDS_MAX && words[i]; i++) {
+    for (size_t i = 1; i < HM_COMMAND_ARGUMENTS_MAX && words[i]; i++) {
         if (command->roles_count == ROLES_MAX) {
             argp_error(state, "too many roles: the limit is %u", ROLES_MAX);
         }
@@ -204,7 +206,7 @@ const struct hm_command hm_command_allow = {
              "Remove roles that the machine is not using, or end `--all lite`"},
             {"force", KEY_FORCE, NULL, 0, "Accept a role that no module on this machine has"},
             {0}},
-    .own_bytes = sizeof(struct arguments),
+    .context_bytes = sizeof(struct arguments),
     .check = check_allow,
     .run = run_allow,
 };
@@ -321,7 +323,7 @@ static int confirm_control_node(struct hm_given *given, const struct hm_name *na
         return EXIT_OK;
     }
     int code =
-        hm_client_ask(&given->client, &HM_MSG(members_query), 0, HM_MSG_members_reply, &reply);
+        hm_client_request(&given->client, &HM_MSG(members_query), 0, HM_MSG_members_reply, &reply);
     const struct hm_member_view *found =
         code == EXIT_OK ? HM_FIND(reply.members_reply.members, reply.members_reply.members_count,
                                   one, hm_name_equal_nocase(&one->member.name, name))
@@ -373,7 +375,7 @@ const struct hm_command hm_command_revoke = {
              "Only rotate the secrets of all roles, for example for a machine that a "
              "restored backup lacks"},
             {0}},
-    .own_bytes = sizeof(struct arguments),
+    .context_bytes = sizeof(struct arguments),
     .check = check_revoke,
     .run = run_revoke,
 };

@@ -61,7 +61,7 @@ static void warn_ignored_paths(const char *file, const struct hm_loader *loader)
  * node's paths are ignored here. */
 static bool keeps_name(const char *file, const struct hm_settings *settings, struct hm_buf *error)
 {
-    HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
     HM_LOCAL(hm_buf, unknown);
     hm_buf_clear(error);
     bool keeps = hm_node_paths_find(settings, &place, &unknown) != HM_OK ||
@@ -137,7 +137,7 @@ static bool is_key_valid(const char *file, const struct hm_settings *settings, s
 static bool has_conflicts(const char *file, const struct hm_settings *settings,
                           struct hm_buf *error)
 {
-    HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
     HM_LOCAL(hm_buf, ignored);
     hm_buf_clear(error);
     return hm_node_paths_find(settings, &place, &ignored) == HM_OK &&
@@ -169,7 +169,7 @@ enum hm_status hm_query_restarts(const char *socket, const char *file, struct hm
         return HM_NOT_FOUND;
     }
     enum hm_status status = HM_NOT_FOUND;
-    if (hm_control_ask(&client, &query, ANSWER_MS, HM_MSG_answer, &arena, &reply) == HM_OK) {
+    if (hm_control_request(&client, &query, ANSWER_MS, HM_MSG_answer, &arena, &reply) == HM_OK) {
         status = (enum hm_status)reply.answer.status;
         hm_buf_append(keys, reply.answer.reason.data, reply.answer.reason.size);
     }
@@ -201,7 +201,7 @@ static void print_restart(const char *path)
 static bool print_restarts(const char *file, const struct hm_settings *settings)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
-    HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
     HM_LOCAL(hm_buf, keys);
     char path[PATH_MAX];
     enum hm_status status =
@@ -276,7 +276,7 @@ static int run_check_config(struct hm_given *given)
     const struct check_config *own = given->own;
     const char *file = given->words[0] ? given->words[0] : HM_SETUP_FILE;
     HM_AUTO(hm_loader_fini)
-    struct hm_loader loader = {.own_only = !hm_given_option(given, KEY_MODULES)};
+    struct hm_loader loader = {.ignores_configured_paths = !hm_given_option(given, KEY_MODULES)};
     HM_LOCAL(hm_settings, settings);
     HM_LOCAL(hm_buf, error);
     if (hm_settings_read(file, &loader, &settings, &error) == HM_OK &&
@@ -305,7 +305,7 @@ const struct hm_command hm_command_check_config = {
     .alone = true,
     .options = options,
     .example = "/etc/hivemind/node.yaml",
-    .own_bytes = sizeof(struct check_config),
+    .context_bytes = sizeof(struct check_config),
     .option = parse_option,
     .run = run_check_config,
 };

@@ -59,32 +59,32 @@ void hm_client_close(struct hm_client *client);
 /* Sends a request and waits for a message of kind `want`, `wait_ms` longer than the timeout.
  * Returns EXIT_OK, or the exit code after printing the reason. `reply` is valid until the next
  * request. */
-int hm_client_ask(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
-                  enum hm_message_kind want, struct hm_message *reply);
-/* Like hm_client_ask, but also prints an error status in the reply (hm_answer_status), and
+int hm_client_request(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
+                      enum hm_message_kind want, struct hm_message *reply);
+/* Like hm_client_request, but also prints an error status in the reply (hm_answer_status), and
  * returns its exit code. */
 int hm_client_answer(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
                      enum hm_message_kind want, struct hm_message *reply);
 /* Returns the entry of the node that sent this list, or NULL if the list does not contain it. */
 const struct hm_member_view *hm_client_find_self(const struct hm_members_reply *members);
-/* Prints the error for a failed hm_control_ask, and returns the exit code. */
+/* Prints the error for a failed hm_control_request, and returns the exit code. */
 int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms);
 
 /* ---- command_line.c: commands and groups ---- */
 
-#define HM_COMMAND_WORDS_MAX   32
-#define HM_COMMAND_OPTIONS_MAX 24 /* without the common ones */
+#define HM_COMMAND_ARGUMENTS_MAX 32
+#define HM_COMMAND_OPTIONS_MAX   24 /* without the common ones */
 
 /* The parsed command line. */
 struct hm_given {
     const struct hm_command *command;
     char **call;               /* the NULL-terminated arguments, starting with the command's name */
     struct hm_options options; /* unset when the command is `alone` */
-    const char *words[HM_COMMAND_WORDS_MAX];   /* NULL: not given */
+    const char *words[HM_COMMAND_ARGUMENTS_MAX]; /* NULL: not given */
     const char *texts[HM_COMMAND_OPTIONS_MAX]; /* values of the command's own options, in the order
                                                   of its table */
     struct hm_client client;                   /* connected, unless the command needs no node */
-    void *own;                                 /* `own_bytes` of the command, zeroed at the start */
+    void *own; /* `context_bytes` of the command, zeroed at the start */
 };
 
 /* The request that a command from core/show/operations.def sends. */
@@ -123,12 +123,12 @@ struct hm_command {
     const struct hm_command *const *(*others)(const char *name);
     bool alone;          /* needs no node, and lacks the common options */
     bool alone_wordless; /* needs no node when called without arguments */
-    bool asks_late;      /* connects `client` itself */
+    bool connects_late;  /* connects `client` itself */
     int alone_with;      /* key of an option with which it needs no node; 0: none */
     const char *example; /* example arguments for help and usage errors; may be NULL */
     const struct argp_option *options;    /* excluding the common options */
     const struct hm_operation *operation; /* NULL: the command is not in operations.def */
-    size_t own_bytes;                     /* size of hm_given.own */
+    size_t context_bytes;                 /* size of hm_given.own */
     /* Called for each option, in order, so that an option may be repeated. May be NULL. */
     void (*option)(struct hm_given *given, int key, char *text, struct argp_state *state);
     /* Called after parsing. Ends the program with argp_error if something is wrong. May be NULL. */
@@ -149,8 +149,8 @@ void hm_given_again(const struct hm_given *given, const char *secret, struct hm_
 
 /* Exits with a usage error that lists the command's arguments. `surplus` is the first extra
  * argument, or NULL if there are too few. */
-void hm_refuse_words(const struct hm_command *command, struct argp_state *state,
-                     const char *surplus);
+void hm_refuse_arguments(const struct hm_command *command, struct argp_state *state,
+                         const char *surplus);
 
 /* Runs the command, or for a group the one that argv[1] names. argv[0] is the call so far, such as
  * "hivemind log"; argv is changed. Returns the exit code, or ends the program after a usage
@@ -224,7 +224,7 @@ int hm_complain_status(uint16_t status, struct hm_bytes reason);
 extern const struct hm_command hm_command_hivemind; /* the outermost group */
 
 extern const struct hm_command hm_command_announce, hm_command_check_config, hm_command_complete,
-    hm_command_control, hm_command_control_backup, hm_command_control_found,
+    hm_command_control, hm_command_control_backup, hm_command_control_bootstrap,
     hm_command_control_recover, hm_command_control_rejoin, hm_command_control_restore,
     hm_command_control_status, hm_command_drain, hm_command_emit, hm_command_allow,
     hm_command_revoke, hm_command_events, hm_command_log, hm_command_members, hm_command_metrics,

@@ -255,7 +255,7 @@ static int run_group(const struct hm_command *group, int argc, char **argv)
 
 /* ---- one command ---- */
 
-static size_t place_of(const struct hm_command *command, int key)
+static size_t command_index(const struct hm_command *command, int key)
 {
     size_t place = 0;
     while (command->options[place].key != key) {
@@ -268,7 +268,7 @@ static size_t place_of(const struct hm_command *command, int key)
 
 const char *hm_given_option(const struct hm_given *given, int key)
 {
-    return given->texts[place_of(given->command, key)];
+    return given->texts[command_index(given->command, key)];
 }
 
 void hm_given_again(const struct hm_given *given, const char *secret, struct hm_buf *out)
@@ -315,7 +315,7 @@ void hm_check_trim(const struct hm_given *given, struct argp_state *state, const
 /* Returns the maximum or, with `least`, the minimum number of arguments of a command. In
  * `words`, arguments precede options ("-c FILE", "[--owner OWNER]"), and ".." marks a repeatable
  * argument. */
-static size_t word_count(const struct hm_command *command, bool least)
+static size_t argument_count(const struct hm_command *command, bool least)
 {
     size_t count = 0;
     for (const char *at = command->words; at && *at && *at != '-' && strncmp(at, "[-", 2) != 0;
@@ -323,7 +323,7 @@ static size_t word_count(const struct hm_command *command, bool least)
         size_t size = strcspn(at, " ");
         bool repeats = size > 2 && memcmp(at + size - 2, "..", 2) == 0;
         if (repeats && !least) {
-            return HM_COMMAND_WORDS_MAX;
+            return HM_COMMAND_ARGUMENTS_MAX;
         }
         count += !least || *at != '[';
         at += size;
@@ -331,13 +331,13 @@ static size_t word_count(const struct hm_command *command, bool least)
     return count;
 }
 
-void hm_refuse_words(const struct hm_command *command, struct argp_state *state,
-                     const char *surplus)
+void hm_refuse_arguments(const struct hm_command *command, struct argp_state *state,
+                         const char *surplus)
 {
     char what[256] = "";
-    if (surplus && word_count(command, false) == HM_COMMAND_WORDS_MAX) {
+    if (surplus && argument_count(command, false) == HM_COMMAND_ARGUMENTS_MAX) {
         snprintf(what, sizeof what, "too many arguments (at most %u), starting at %s; ",
-                 HM_COMMAND_WORDS_MAX, HM_QUOTED(surplus));
+                 HM_COMMAND_ARGUMENTS_MAX, HM_QUOTED(surplus));
     } else if (surplus) {
         snprintf(what, sizeof what, "unexpected argument %s; ", HM_QUOTED(surplus));
     }
@@ -372,14 +372,14 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
         }
         return 0;
     case ARGP_KEY_ARG:
-        if (state->arg_num >= word_count(command, false)) {
-            hm_refuse_words(command, state, arg);
+        if (state->arg_num >= argument_count(command, false)) {
+            hm_refuse_arguments(command, state, arg);
         }
         given->words[state->arg_num] = arg;
         return 0;
     case ARGP_KEY_END:
-        if (state->arg_num < word_count(command, true)) {
-            hm_refuse_words(command, state, NULL);
+        if (state->arg_num < argument_count(command, true)) {
+            hm_refuse_arguments(command, state, NULL);
         }
         if (command->check) {
             command->check(given, state);
@@ -389,7 +389,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
         if (key >= ARGP_KEY_END) {
             return ARGP_ERR_UNKNOWN; /* a key of argp itself, not of an option */
         }
-        size_t place = place_of(command, key);
+        size_t place = command_index(command, key);
         if (!command->option && arg && given->texts[place] &&
             strcmp(arg, given->texts[place]) != 0) {
             argp_error(state, "--%s can be given only once. Run the command once for each value",
@@ -403,7 +403,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
     }
 }
 
-static bool has_letter(const struct argp_option *options, int letter)
+static bool has_short_name(const struct argp_option *options, int letter)
 {
     for (; options && (options->name || options->key || options->doc); options++) {
         if (options->key == letter) {
@@ -420,8 +420,8 @@ static const char *find_dashed(const struct hm_command *command, int argc, char 
     for (int i = 2; i < argc && strcmp(argv[i - 1], "--") != 0; i++) {
         int letter = argv[i][0] == '-' ? argv[i][1] : 0;
         if (letter && !strchr("-?V", letter) && argv[i - 1][0] != '-' &&
-            !has_letter(command->options, letter) &&
-            (command->alone || !has_letter(hm_options_argp.options, letter))) {
+            !has_short_name(command->options, letter) &&
+            (command->alone || !has_short_name(hm_options_argp.options, letter))) {
             return argv[i];
         }
     }
@@ -470,11 +470,11 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
                               .doc = hm_buf_text(&doc),
                               .children = command->alone ? NULL : children};
     struct hm_given given = {.command = command, .call = argv};
-    given.own = command->own_bytes ? hm_alloc(1, command->own_bytes) : NULL;
+    given.own = command->context_bytes ? hm_alloc(1, command->context_bytes) : NULL;
     /* Container labels are untrusted, so disable argp's built-in options, which include --HANG. */
     argp_parse(&argp, argc, argv, argc > 1 && strcmp(argv[1], "--label") == 0 ? ARGP_NO_HELP : 0,
                NULL, &given);
-    bool alone = command->alone || command->asks_late ||
+    bool alone = command->alone || command->connects_late ||
                  (command->alone_wordless && !given.words[0]) ||
                  (command->alone_with && hm_given_option(&given, command->alone_with));
     int code = alone ? EXIT_OK : hm_client_open(&given.client, &given.options);

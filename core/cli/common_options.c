@@ -50,7 +50,7 @@ struct hm_name hm_option_service(struct argp_state *state, const char *text)
     struct hm_name name = {0};
     if (!hm_name_set(&name, text, strlen(text)) || !hm_conf_name_fits(HM_CONF_SERVICE, text)) {
         argp_error(state, "'%s' is not a valid service name: %s", text,
-                   hm_conf_type_words(HM_CONF_SERVICE)->example);
+                   hm_conf_type_terms(HM_CONF_SERVICE)->example);
     }
     return name;
 }

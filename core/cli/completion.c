@@ -195,7 +195,7 @@ static void print_options(const struct hm_command *command, const char *start)
 
 /* Copies the name of argument `number` of "NAME [DATA|-]" into `value`, without brackets. False:
  * there is none. */
-static bool find_word(const char *words, size_t number, char value[32])
+static bool find_argument_name(const char *words, size_t number, char value[32])
 {
     for (; words && *words; words += strspn(words, " ")) {
         size_t size = strcspn(words, " ");
@@ -241,14 +241,15 @@ static void complete_command(const struct line *line, const struct hm_command *g
         print_options(command, last);
     } else {
         char value[32];
-        if (find_word(command->words, given, value) && !print_declared(line, group, value, last)) {
+        if (find_argument_name(command->words, given, value) &&
+            !print_declared(line, group, value, last)) {
             print_values(line, value, places, "", last);
         }
     }
 }
 
 /* Returns how many words from `at` form the command's name, such as 2 for "key add", or 0. */
-static size_t name_words(const struct line *line, size_t at, const struct hm_command *command)
+static size_t count_name_words(const struct line *line, size_t at, const struct hm_command *command)
 {
     size_t size = strlen(line->words[at]);
     if (strncmp(command->name, line->words[at], size) != 0) {
@@ -279,13 +280,13 @@ static void complete_name(const struct hm_command *group, const char *before, co
     }
 }
 
-static void complete(const struct line *line)
+static void complete_line(const struct line *line)
 {
     const struct hm_command *group = &hm_command_hivemind;
     const char *last = line->words[line->count - 1];
     for (size_t at = 1; at < line->count - 1; at++) {
         const struct hm_command *const *verb = hm_command_all(group);
-        while (*verb && !name_words(line, at, *verb)) {
+        while (*verb && !count_name_words(line, at, *verb)) {
             verb++;
         }
         if (!*verb && strcmp(line->words[at], "help") == 0) {
@@ -294,7 +295,7 @@ static void complete(const struct line *line)
         if (!*verb || !(*verb)->verbs) {
             if (*verb) {
                 complete_command(line, group, (*verb)->alias_of ? (*verb)->alias_of : *verb,
-                                 at + name_words(line, at, *verb));
+                                 at + count_name_words(line, at, *verb));
             } else if (at + 2 == line->count) {
                 complete_name(group, line->words[at], last);
             }
@@ -330,7 +331,7 @@ static int run_complete(struct hm_given *given)
         line.words[line.count++] = text + size;
     }
     if (line.count > 1) {
-        complete(&line);
+        complete_line(&line);
     }
     return EXIT_OK;
 }

@@ -3,7 +3,7 @@
 
 static const struct hm_command *const verbs[] = {
     &hm_command_control_status,
-    &hm_command_control_found,
+    &hm_command_control_bootstrap,
     &hm_command_control_backup,
     &hm_command_control_restore,
     &hm_command_control_recover,

@@ -119,7 +119,7 @@ static int copy_piece(struct making *making)
     struct hm_message query = {.kind = HM_MSG_backup_query, .backup_query = making->writer.next};
     bool begins = making->writer.bytes == 0;
     int code =
-        hm_client_ask(&making->given->client, &query, LEADER_MS, HM_MSG_backup_piece, &reply);
+        hm_client_request(&making->given->client, &query, LEADER_MS, HM_MSG_backup_piece, &reply);
     if (code != EXIT_OK) {
         return code;
     }

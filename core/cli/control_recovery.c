@@ -60,7 +60,7 @@ static int wait_for_epoch(struct hm_client *client, uint64_t epoch)
     struct hm_message query = HM_MSG(control_query, .local = true);
     struct hm_message reply;
     for (int i = 0; i < COMMIT_TRIES; i++) {
-        int code = hm_client_ask(client, &query, 0, HM_MSG_control_reply, &reply);
+        int code = hm_client_request(client, &query, 0, HM_MSG_control_reply, &reply);
         if (code != EXIT_OK) {
             return code;
         }
@@ -131,10 +131,10 @@ static int run_rejoin(struct hm_given *given)
                               "the node is rejoining as a new member");
 }
 
-static int run_found(struct hm_given *given)
+static int run_bootstrap(struct hm_given *given)
 {
-    struct hm_message request = HM_MSG(found);
-    return confirm_and_report(given, &request, &request.found.now, "founds",
+    struct hm_message request = HM_MSG(bootstrap_command);
+    return confirm_and_report(given, &request, &request.bootstrap_command.now, "founds",
                               "the node is bootstrapping a cluster");
 }
 
@@ -163,7 +163,7 @@ const struct hm_command hm_command_control_rejoin = {
     .run = run_rejoin,
 };
 
-const struct hm_command hm_command_control_found = {
+const struct hm_command hm_command_control_bootstrap = {
     .name = "bootstrap",
     .help = "bootstrap a cluster with this node alone",
     .doc = "Bootstrap a cluster with only this control node, if the other control nodes will never "
@@ -172,5 +172,5 @@ const struct hm_command hm_command_control_found = {
            "nodes.\vRun the command on one node only. Other control nodes that have no cluster yet "
            "will join this node.",
     .options = options,
-    .run = run_found,
+    .run = run_bootstrap,
 };

@@ -114,7 +114,7 @@ static const struct hm_member *find_control(const struct restore *restore,
         const struct hm_member *member = members->items[i];
         if (hm_member_has_role(member, "control") &&
             !hm_addr_equal(&member->addr, &restore->target->addr) &&
-            hm_connection_probe_run(&member->addr, NULL) == HM_CONNECTION_TAKEN) {
+            hm_connection_probe_run(&member->addr, NULL) == HM_CONNECTION_ACCEPTED) {
             return member;
         }
     }
@@ -127,7 +127,7 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
                             struct hm_buf *error)
 {
     const struct hm_addr *own = &restore->target->addr;
-    if (hm_connection_probe_run(own, NULL) == HM_CONNECTION_TAKEN) {
+    if (hm_connection_probe_run(own, NULL) == HM_CONNECTION_ACCEPTED) {
         hm_buf_append_text(error,
                            "cannot restore with --replace: this node is running, and everything "
                            "committed after the backup would be lost. To finish an earlier "
@@ -135,9 +135,9 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
                            "  systemctl stop hivemind");
         return true;
     }
-    const struct hm_node_with_key *runs =
-        HM_FIND(known->nodes, known->nodes_count, one,
-                one->control && hm_connection_probe_run(&one->addr, NULL) == HM_CONNECTION_TAKEN);
+    const struct hm_node_with_key *runs = HM_FIND(
+        known->nodes, known->nodes_count, one,
+        one->control && hm_connection_probe_run(&one->addr, NULL) == HM_CONNECTION_ACCEPTED);
     if (runs) {
         hm_buf_printf(error,
                       "cannot restore with --replace: a control node is running at %s. If a "
@@ -177,7 +177,7 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
         return HM_EXISTS;
     }
     if (was && !hm_addr_equal(&was->addr, &restore->target->addr) &&
-        hm_connection_probe_run(&was->addr, NULL) == HM_CONNECTION_TAKEN) {
+        hm_connection_probe_run(&was->addr, NULL) == HM_CONNECTION_ACCEPTED) {
         hm_buf_printf(
             error,
             "cannot restore: in the backup, the name %s belongs to a node that is not a control "
@@ -467,7 +467,7 @@ static enum hm_status read_keys(const struct hm_settings *settings, const char *
 
 /* Returns the address for the restored node's record, which other nodes use until the node
  * starts and corrects it. */
-static struct hm_addr address_of(const struct hm_place_of_node *place)
+static struct hm_addr address_of(const struct hm_node_location *place)
 {
     struct hm_addr addr = hm_addr_is_none(&place->advertise)
                               ? hm_node_paths_address(NULL, 0, NULL, 0)
@@ -479,7 +479,7 @@ static struct hm_addr address_of(const struct hm_place_of_node *place)
 static int restore_node(const struct hm_settings *settings, struct hm_backup_check *check,
                         const struct hm_given *given)
 {
-    HM_AUTO(hm_node_paths_fini) struct hm_place_of_node place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
     struct hm_buf error = {0};
     struct hm_restore_target target = {.root = settings->root,
                                        .roles = settings->roles,

@@ -43,7 +43,7 @@ static bool is_right(void)
     return right;
 }
 
-static int reload(void)
+static int reload_node(void)
 {
     struct hm_buf error = {0};
     return hm_went_well(hm_unit_run_verb("reload", NULL, UNIT, &error), &error) ? EXIT_OK
@@ -85,9 +85,9 @@ int hm_declare(const struct hm_name *service, uint16_t port, const struct hm_buf
     (void)hm_text_read(path, &before); /* from an earlier announcement */
     if (put_file(path, hm_buf_view(&text))) {
         bool right = is_right();
-        code = right ? reload() : EXIT_USAGE;
+        code = right ? reload_node() : EXIT_USAGE;
         if (code != EXIT_OK && put_file(path, hm_buf_view(&before)) && right) {
-            (void)reload();
+            (void)reload_node();
         }
     }
     return code;
@@ -109,6 +109,6 @@ bool hm_undeclare(const struct hm_given *given, const struct hm_name *service, u
         undeclares |= is_own && unlink(path) == 0;
     }
     globfree(&found);
-    *code = undeclares ? reload() : EXIT_OK;
+    *code = undeclares ? reload_node() : EXIT_OK;
     return undeclares;
 }

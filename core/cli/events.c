@@ -99,7 +99,7 @@ static int learn_members(struct hm_given *given)
     struct own *own = given->own;
     struct hm_message reply;
     struct hm_message query = HM_MSG(members_query, .all = true);
-    int code = hm_client_ask(&given->client, &query, 0, HM_MSG_members_reply, &reply);
+    int code = hm_client_request(&given->client, &query, 0, HM_MSG_members_reply, &reply);
     if (code == EXIT_OK) {
         hm_event_hosts_note_members(&own->hosts, &reply.members_reply);
     }
@@ -169,7 +169,7 @@ const struct hm_command hm_command_events = {
            "index, time, type and content of one event. With --format json, each line is a JSON "
            "object.",
     .options = options,
-    .own_bytes = sizeof(struct own),
+    .context_bytes = sizeof(struct own),
     .check = check_events,
     .run = run_events,
 };

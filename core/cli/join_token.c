@@ -176,7 +176,7 @@ int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
     struct hm_message request =
         HM_MSG(token_change, .token = get_token_id(&token), .terms = terms,
                .lasts_ms = terms.until_ms, .timeout_ms = client->timeout_ms);
-    int code = hm_client_ask(client, &request, client->timeout_ms, HM_MSG_tokens_reply, &reply);
+    int code = hm_client_request(client, &request, client->timeout_ms, HM_MSG_tokens_reply, &reply);
     if (code == EXIT_OK && reply.tokens_reply.key_hash.size != sizeof token.key_hash) {
         hm_complain("cannot create the token: the node did not return the hash of the cluster key");
         code = EXIT_FAILED;
@@ -201,12 +201,12 @@ static int sign_token(const char *root_file, const struct hm_token_wish *wish,
 {
     HM_LOCAL(hm_root_key, root);
     struct hm_buf error = {0};
-    return hm_went_well(hm_keyfile_read_root(root_file, &root, &error), &error)
+    return hm_went_well(hm_key_file_read_root(root_file, &root, &error), &error)
                ? hm_token_make_offline(&root, wish, out)
                : EXIT_FAILED;
 }
 
-void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
+void hm_token_copy_roles(struct hm_token_wish *wish, const char *name,
                          const struct hm_member *member)
 {
     char nginx[HM_NAME_MAX + 8];
@@ -228,7 +228,7 @@ static int read_events(struct hm_given *given, const char *name, struct hm_buf *
     struct hm_message reply;
     struct hm_message query = HM_MSG(events_query, .most = PAGE_EVENTS);
     int code;
-    while ((code = hm_client_ask(&given->client, &query, 0, HM_MSG_events_reply, &reply)) ==
+    while ((code = hm_client_request(&given->client, &query, 0, HM_MSG_events_reply, &reply)) ==
                EXIT_OK &&
            reply.events_reply.events_count > 0) {
         HM_EACH(reply.events_reply.events, reply.events_reply.events_count, event) {
@@ -239,7 +239,7 @@ static int read_events(struct hm_given *given, const char *name, struct hm_buf *
                 continue;
             }
             if (!config && hm_event_member(&body)) {
-                hm_token_take_roles(wish, name, hm_event_member(&body));
+                hm_token_copy_roles(wish, name, hm_event_member(&body));
             } else if (config && body.kind == HM_MSG_host_changed &&
                        hm_id_equal(&state->host, &wish->like)) {
                 hm_buf_clear(config);
@@ -256,9 +256,9 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(members_query, .all = true);
-    int code = hm_client_ask(&given->client, &query, 0, HM_MSG_members_reply, &reply);
+    int code = hm_client_request(&given->client, &query, 0, HM_MSG_members_reply, &reply);
     for (uint32_t i = 0; code == EXIT_OK && i < reply.members_reply.members_count; i++) {
-        hm_token_take_roles(wish, name, &reply.members_reply.members[i].member);
+        hm_token_copy_roles(wish, name, &reply.members_reply.members[i].member);
     }
     if (code == EXIT_OK && wish->role_count == 0) {
         code = read_events(given, name, NULL);
@@ -326,8 +326,8 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
 static void put_instances(struct hm_given *given, const struct hm_id *host, struct hm_buf *lines)
 {
     struct hm_message reply;
-    if (hm_client_ask(&given->client, &HM_MSG(instances_query), 0, HM_MSG_instances_reply,
-                      &reply) != EXIT_OK) {
+    if (hm_client_request(&given->client, &HM_MSG(instances_query), 0, HM_MSG_instances_reply,
+                          &reply) != EXIT_OK) {
         return;
     }
     HM_EACH(reply.instances_reply.instances, reply.instances_reply.instances_count, one) {
@@ -454,7 +454,7 @@ static const struct hm_command create = {
         "`token_file`, and cannot fetch the cluster key. A token with role control has one use.",
     .alone_with = KEY_ROOT,
     .options = create_options,
-    .own_bytes = sizeof(struct hm_token_wish),
+    .context_bytes = sizeof(struct hm_token_wish),
     .option = parse_create_option,
     .run = run_create,
 };

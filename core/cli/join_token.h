@@ -31,7 +31,7 @@ struct hm_made_token {
 
 /* Copies the roles of `member` if it is the machine `name` or that machine's nginx node. A later
  * member with the same name replaces an earlier one. */
-void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
+void hm_token_copy_roles(struct hm_token_wish *wish, const char *name,
                          const struct hm_member *member);
 /* Creates a token through the node; only root and the node's user may. Returns EXIT_OK, or the exit
  * code after printing the reason. */

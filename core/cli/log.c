@@ -84,7 +84,7 @@ static const struct hm_command create = {
     .help = "create a log",
     .example = "audit",
     .options = create_options,
-    .own_bytes = sizeof(struct hm_log_create),
+    .context_bytes = sizeof(struct hm_log_create),
     .check = check_create,
     .run = run_create,
 };
@@ -95,7 +95,7 @@ static int run_delete(struct hm_given *given)
     struct hm_message reply;
     struct hm_message list = HM_MSG(log_list);
     struct hm_message request = HM_MSG(log_delete, .name = hm_name_of(given->words[0]));
-    int code = hm_client_ask(&given->client, &list, HM_LOG_NODE_MS, HM_MSG_log_listed, &reply);
+    int code = hm_client_request(&given->client, &list, HM_LOG_NODE_MS, HM_MSG_log_listed, &reply);
     if (code != EXIT_OK) {
         return code;
     }

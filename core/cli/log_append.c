@@ -86,7 +86,7 @@ const struct hm_command hm_command_log_append = {
            "-n to remove the newline.",
     .example = "audit 'door 7 opened'",
     .options = options,
-    .own_bytes = sizeof(struct hm_log_write),
+    .context_bytes = sizeof(struct hm_log_write),
     .check = check_append,
     .run = run_append,
 };
@@ -101,9 +101,9 @@ static int query_log_time(struct hm_given *given, uint64_t *ms)
     struct hm_message reply;
     struct hm_message clock;
     struct hm_message request = HM_MSG(log_query, .name = hm_name_of(given->words[0]));
-    hm_message_encode(&question, &HM_MSG(log_clock, .words = hm_bytes_of_text(HM_LOG_CLOCK_WORDS)));
+    hm_message_encode(&question, &HM_MSG(log_clock, .words = hm_bytes_of_text(HM_LOG_CLOCK_TEXT)));
     request.log_query.data = hm_buf_view(&question);
-    int code = hm_client_ask(&given->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
+    int code = hm_client_request(&given->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
     if (code != EXIT_OK) {
         return code;
     }

@@ -13,7 +13,7 @@ static int query_details(struct hm_given *given, struct hm_log_info *log)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(log_list, .name = log->name);
-    int code = hm_client_ask(&given->client, &query, HM_LOG_NODE_MS, HM_MSG_log_listed, &reply);
+    int code = hm_client_request(&given->client, &query, HM_LOG_NODE_MS, HM_MSG_log_listed, &reply);
     if (code == EXIT_OK && reply.log_listed.logs_count == 1) {
         *log = reply.log_listed.logs[0];
     }
@@ -25,7 +25,7 @@ static int run_list(struct hm_given *given)
     struct hm_message reply;
     struct hm_message query = HM_MSG(log_list);
     struct hm_log_info logs[LOGS_MAX];
-    int code = hm_client_ask(&given->client, &query, HM_LOG_NODE_MS, HM_MSG_log_listed, &reply);
+    int code = hm_client_request(&given->client, &query, HM_LOG_NODE_MS, HM_MSG_log_listed, &reply);
     if (code != EXIT_OK) {
         return code;
     }

@@ -145,7 +145,7 @@ const struct hm_command hm_command_log_read = {
            "json, each line is a JSON object; data that is not UTF-8 is in the field `base64`.",
     .example = "audit",
     .options = read_options,
-    .own_bytes = sizeof(struct hm_log_read),
+    .context_bytes = sizeof(struct hm_log_read),
     .check = check_read,
     .run = run_read,
 };
@@ -160,7 +160,7 @@ const struct hm_command hm_command_log_follow = {
         "replicas responds. To resume, use --from with the index after the last printed entry.",
     .example = "audit",
     .options = follow_options,
-    .own_bytes = sizeof(struct hm_log_read),
+    .context_bytes = sizeof(struct hm_log_read),
     .check = check_follow,
     .run = run_follow,
 };

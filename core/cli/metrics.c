@@ -9,7 +9,7 @@ static int run_metrics(struct hm_given *given)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(metrics_query);
-    int code = hm_client_ask(&given->client, &query, 0, HM_MSG_metrics_reply, &reply);
+    int code = hm_client_request(&given->client, &query, 0, HM_MSG_metrics_reply, &reply);
     if (code == EXIT_OK && given->options.json) {
         hm_json_print(hm_show_json(&reply));
     } else if (code == EXIT_OK) {

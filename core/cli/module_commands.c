@@ -14,7 +14,7 @@
 #include <string.h>
 #include <time.h>
 
-_Static_assert(HM_CLI_ARGS_MAX == HM_COMMAND_WORDS_MAX, "one limit");
+_Static_assert(HM_CLI_ARGS_MAX == HM_COMMAND_ARGUMENTS_MAX, "one limit");
 _Static_assert(HM_CLI_OPTIONS_MAX <= HM_COMMAND_OPTIONS_MAX, "room for those of modules");
 
 #define BUSY_MS      20000 /* how long a command retries while the node is busy */
@@ -50,7 +50,7 @@ static int run_role_command(struct hm_given *given)
 
 const char *hm_cli_arg(const struct hm_cli *cli, size_t place)
 {
-    return place < HM_COMMAND_WORDS_MAX ? cli->given->words[place] : NULL;
+    return place < HM_COMMAND_ARGUMENTS_MAX ? cli->given->words[place] : NULL;
 }
 
 static const struct argp_option *find_option(const struct hm_cli *cli, int key)
@@ -129,7 +129,7 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
     uint32_t waits_ms = given->options.timeout_ms + wait_ms;
     /* A forwarding node times out before this command does, so that its reason arrives in time. */
     struct hm_message message =
-        HM_MSG(role_ask, .role = hm_name_of(cli->role), .timeout_ms = waits_ms - waits_ms / 8,
+        HM_MSG(role_call, .role = hm_name_of(cli->role), .timeout_ms = waits_ms - waits_ms / 8,
                .number = number, .body = {body, size});
     struct hm_message reply = {.kind = HM_MSG_NONE};
     *answer = (struct hm_cli_reply){.status = HM_UNREACHABLE, .reason = ""};
@@ -144,7 +144,7 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
     hm_ms end = hm_now_ms() + BUSY_MS;
     do { /* retry here, because callers such as certbot run the command only once */
         given->client.unsaid = HM_BUSY; /* reported after the last retry */
-        code = hm_client_ask(&given->client, &message, wait_ms, HM_MSG_answer, &reply);
+        code = hm_client_request(&given->client, &message, wait_ms, HM_MSG_answer, &reply);
         given->client.unsaid = HM_OK;
         if (reply.kind == HM_MSG_NONE) {
             return code;
@@ -210,7 +210,7 @@ static const struct hm_command *make_command(const char *role, const struct hm_c
                                         .doc = own->doc,
                                         .example = own->example,
                                         .options = make_options(own),
-                                        .asks_late = true,
+                                        .connects_late = true,
                                         .run = run_role_command};
     if (count_options(own) > HM_CLI_OPTIONS_MAX) {
         hm_complain("command %s of module %s has more than %d options", own->name, role,

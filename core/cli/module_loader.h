@@ -31,7 +31,8 @@ struct hm_loader {
     size_t place_count;
     const struct hm_module *modules[HM_LOADER_MODULES_MAX];
     size_t module_count;
-    bool own_only;  /* set by the caller: ignore the paths under `modules` of the configuration */
+    bool ignores_configured_paths; /* set by the caller: ignore the paths under `modules` of the
+                                      configuration */
     bool starts;    /* set by the caller: a node is about to start with the configuration */
     bool left_away; /* a path was ignored, and a module was not found elsewhere */
 };

@@ -172,13 +172,13 @@ int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms)
     }
 }
 
-int hm_client_ask(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
-                  enum hm_message_kind want, struct hm_message *reply)
+int hm_client_request(struct hm_client *client, const struct hm_message *request, uint32_t wait_ms,
+                      enum hm_message_kind want, struct hm_message *reply)
 {
     wait_ms += client->timeout_ms;
     hm_arena_clear(&client->arena);
     enum hm_status status =
-        hm_control_ask(&client->control, request, wait_ms, want, &client->arena, reply);
+        hm_control_request(&client->control, request, wait_ms, want, &client->arena, reply);
     if (status == HM_OK) {
         return EXIT_OK;
     }
@@ -194,7 +194,7 @@ int hm_client_answer(struct hm_client *client, const struct hm_message *request,
                      enum hm_message_kind want, struct hm_message *reply)
 {
     struct hm_bytes reason;
-    int code = hm_client_ask(client, request, wait_ms, want, reply);
+    int code = hm_client_request(client, request, wait_ms, want, reply);
     enum hm_status status = code == EXIT_OK ? hm_answer_status(reply, &reason) : HM_OK;
     return status == HM_OK ? code : hm_complain_status((uint16_t)status, reason);
 }

@@ -152,7 +152,7 @@ static struct listeners list_listeners(const struct hm_settings *settings)
     return all;
 }
 
-static bool overlaps(const struct listener *listener, const struct hm_addr *bound)
+static bool listener_overlaps(const struct listener *listener, const struct hm_addr *bound)
 {
     const struct hm_addr *addr = &listener->addr;
     return addr->port == bound->port &&
@@ -162,14 +162,14 @@ static bool overlaps(const struct listener *listener, const struct hm_addr *boun
 
 static bool is_configured_to_bind(const char *file, const struct hm_addr *bound)
 {
-    HM_AUTO(hm_loader_fini) struct hm_loader loader = {.own_only = true};
+    HM_AUTO(hm_loader_fini) struct hm_loader loader = {.ignores_configured_paths = true};
     HM_LOCAL(hm_settings, settings);
     HM_LOCAL(hm_buf, ignored);
     if (hm_settings_read(file, &loader, &settings, &ignored) != HM_OK) {
         return false;
     }
     HM_AUTO(free_listeners) struct listeners all = list_listeners(&settings);
-    return HM_FIND(all.items, all.count, listener, overlaps(listener, bound)) != NULL;
+    return HM_FIND(all.items, all.count, listener, listener_overlaps(listener, bound)) != NULL;
 }
 
 /* Without CAP_SYS_PTRACE the sockets of a node are hidden, even from its own user. Returns the pid
@@ -192,7 +192,7 @@ static void check_port(struct search *search, const struct listener *listener)
     struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
     size_t count = hm_port_owners(listener->addr.port, owners, HM_PORT_OWNERS_MAX);
     HM_EACH(owners, count, owner) {
-        if (overlaps(listener, &owner->addr) &&
+        if (listener_overlaps(listener, &owner->addr) &&
             check_holder(search, owner->pid ? owner->pid : infer_port_holder(search, &owner->addr),
                          "port", HM_ADDR_TEXT(&owner->addr), listener->key)) {
             return;
@@ -201,7 +201,7 @@ static void check_port(struct search *search, const struct listener *listener)
 }
 
 bool hm_node_conflicts_find(const char *file, const struct hm_settings *settings,
-                            const struct hm_place_of_node *place, struct hm_buf *error)
+                            const struct hm_node_location *place, struct hm_buf *error)
 {
     struct search search = {.file = file, .error = error};
     check_data_directory(&search, (const char *)place->data.data);

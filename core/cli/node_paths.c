@@ -66,34 +66,34 @@ static enum hm_status find_advertised(const struct hm_settings *settings, struct
 struct hm_addr hm_node_paths_address(const char *const *join, size_t join_count,
                                      const struct hm_addr *last, uint8_t family)
 {
-    struct hm_own_peer peers[HM_NODE_JOIN_MAX];
+    struct hm_join_route peers[HM_NODE_JOIN_MAX];
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
-    struct hm_own_status_fields facts = {
+    struct hm_address_inputs details = {
         .family = family, .joins = join_count > 0, .peers = peers, .links = links};
-    for (size_t i = 0; i < join_count && facts.peer_count < HM_NODE_JOIN_MAX; i++) {
-        struct hm_own_peer *peer = &peers[facts.peer_count];
-        *peer = (struct hm_own_peer){0};
+    for (size_t i = 0; i < join_count && details.peer_count < HM_NODE_JOIN_MAX; i++) {
+        struct hm_join_route *peer = &peers[details.peer_count];
+        *peer = (struct hm_join_route){0};
         if (hm_addr_parse(join[i], HM_DAEMON_PORT, &peer->addr) &&
             hm_route_source(&peer->addr, &peer->source)) {
             peer->own = hm_route_is_own(&peer->addr);
-            facts.on_loopback = hm_addr_is_loopback(&peer->addr);
-            facts.peer_count++;
+            details.on_loopback = hm_addr_is_loopback(&peer->addr);
+            details.peer_count++;
         }
     }
     if (last && !hm_addr_is_none(last) && hm_route_is_own(last)) {
-        facts.last = *last;
-        facts.last_here = true;
+        details.last = *last;
+        details.last_here = true;
     }
-    facts.link_count = hm_route_link_addrs(links);
-    (void)hm_route_default_source(4, &facts.route4);
-    (void)hm_route_default_source(6, &facts.route6);
-    return hm_address_selection_choose(&facts).addr;
+    details.link_count = hm_route_link_addrs(links);
+    (void)hm_route_default_source(4, &details.route4);
+    (void)hm_route_default_source(6, &details.route6);
+    return hm_address_selection_choose(&details).addr;
 }
 
-enum hm_status hm_node_paths_find(const struct hm_settings *settings, struct hm_place_of_node *out,
+enum hm_status hm_node_paths_find(const struct hm_settings *settings, struct hm_node_location *out,
                                   struct hm_buf *error)
 {
-    struct hm_place_of_node place = {0};
+    struct hm_node_location place = {0};
     const char *data = hm_conf_text(settings->root, "data_dir");
     const char *control = hm_conf_text(settings->root, "socket");
     enum hm_status status = find_name(settings, &place.name, error);
@@ -119,7 +119,7 @@ enum hm_status hm_node_paths_find(const struct hm_settings *settings, struct hm_
     return HM_OK;
 }
 
-void hm_node_paths_keep_file(const struct hm_place_of_node *place, const char *file)
+void hm_node_paths_keep_file(const struct hm_node_location *place, const char *file)
 {
     char lock[PATH_MAX];
     char path[PATH_MAX] = "";
@@ -162,7 +162,7 @@ static bool was_here(const char *directory)
 }
 
 enum hm_status hm_node_paths_check_name(const char *file, const struct hm_settings *settings,
-                                        const struct hm_place_of_node *place, struct hm_buf *error)
+                                        const struct hm_node_location *place, struct hm_buf *error)
 {
     bool moves = hm_conf_is_set(settings->root, "data_dir");
     const struct hm_conf_node *line = hm_conf_get(settings->root, moves ? "data_dir" : "name");
@@ -216,7 +216,7 @@ void hm_node_paths_find_control(const char *file, struct hm_buf *out)
     hm_put_u8(out, 0);
 }
 
-void hm_node_paths_fini(struct hm_place_of_node *place)
+void hm_node_paths_fini(struct hm_node_location *place)
 {
     hm_buf_fini(&place->data);
     hm_buf_fini(&place->control);

@@ -44,17 +44,17 @@ void hm_operation_read_parameters(struct hm_given *given, struct argp_state *sta
     const struct hm_operation *operation = given->command->operation;
     const struct argp_option *option = given->command->options;
     const char *const *word = given->words;
-    struct hm_message *question = given->own;
-    *question = operation->question;
+    struct hm_message *request = given->own;
+    *request = operation->question;
     for (const struct hm_conf_key *key = operation->parameters; key->name; key++) {
         bool is_option = option->name && strcmp(option->name, key->name) == 0;
         const char *text = is_option ? hm_given_option(given, (option++)->key) : *word++;
         if (text) {
             struct hm_conf_node value = read_parameter(key, text, state);
-            bool taken = hm_request_builder_set(question, key->name, &value);
+            bool taken = hm_request_builder_set(request, key->name, &value);
             HM_ASSERT(taken);
         } else if (key->required) {
-            hm_refuse_words(given->command, state, NULL);
+            hm_refuse_arguments(given->command, state, NULL);
         }
     }
 }
@@ -67,7 +67,7 @@ static int send_operation(struct hm_given *given, struct hm_message *reply)
                             reply);
 }
 
-static int run_question(struct hm_given *given)
+static int run_request(struct hm_given *given)
 {
     return hm_client_show(given, given->own, 0, given->command->operation->answer);
 }
@@ -108,13 +108,13 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
          !HM_FIND(own->instances, own->instances_count, one, is_drained(one));
          tries++) {
         (void)poll(NULL, 0, tries * TRY_MS);
-        status = hm_control_ask(&given->client.control, &query, given->options.timeout_ms,
-                                HM_MSG_instances_reply, &arena, &of_host);
+        status = hm_control_request(&given->client.control, &query, given->options.timeout_ms,
+                                    HM_MSG_instances_reply, &arena, &of_host);
     }
     query.instances_query.own = false;
     if (status != HM_OK ||
-        hm_control_ask(&given->client.control, &query, given->options.timeout_ms,
-                       HM_MSG_instances_reply, &given->client.arena, &of_all) != HM_OK) {
+        hm_control_request(&given->client.control, &query, given->options.timeout_ms,
+                           HM_MSG_instances_reply, &given->client.arena, &of_all) != HM_OK) {
         return;
     }
     HM_EACH(own->instances, own->instances_count, one) {
@@ -140,40 +140,41 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
 
 static int run_drain(struct hm_given *given)
 {
-    struct hm_message *question = given->own;
-    struct hm_change_instance *asked = &question->change_instance;
-    bool drains = asked->what == HM_DRAIN;
-    asked->timeout_ms = given->options.timeout_ms;
-    int code = hm_change_request(given, question,
-                                 asked->service.size ? asked->service.text : "all services",
+    struct hm_message *request = given->own;
+    struct hm_change_instance *requested = &request->change_instance;
+    bool drains = requested->what == HM_DRAIN;
+    requested->timeout_ms = given->options.timeout_ms;
+    int code = hm_change_request(given, request,
+                                 requested->service.size ? requested->service.text : "all services",
                                  drains ? " drained," : " undrained,", NULL);
     if (code == EXIT_OK && drains) {
-        warn_of_last(given, &asked->service);
+        warn_of_last(given, &requested->service);
     }
     return code;
 }
 
 static int run_withdraw(struct hm_given *given)
 {
-    struct hm_message *question = given->own;
-    struct hm_change_instance *asked = &question->change_instance;
+    struct hm_message *request = given->own;
+    struct hm_change_instance *requested = &request->change_instance;
     int code;
-    asked->timeout_ms = given->options.timeout_ms;
-    if (asked->address.family || !hm_undeclare(given, &asked->service, asked->port, &code)) {
-        return hm_change_request(given, question, asked->service.text, " withdrawn,", NULL);
+    requested->timeout_ms = given->options.timeout_ms;
+    if (requested->address.family ||
+        !hm_undeclare(given, &requested->service, requested->port, &code)) {
+        return hm_change_request(given, request, requested->service.text, " withdrawn,", NULL);
     }
     given->client.unsaid = HM_NOT_FOUND; /* the service may have no other instance */
-    code =
-        code ? code : hm_change_request(given, question, asked->service.text, " withdrawn,", NULL);
+    code = code ? code
+                : hm_change_request(given, request, requested->service.text, " withdrawn,", NULL);
     if (code == EXIT_NOT_FOUND && given->options.json) {
         hm_print_reply(given, &HM_MSG(change_report));
     } else if (code == EXIT_NOT_FOUND) {
-        printf("%s withdrawn\n", asked->service.text);
+        printf("%s withdrawn\n", requested->service.text);
     }
     return code == EXIT_NOT_FOUND ? EXIT_OK : code;
 }
 
-static void print_verdict(const struct hm_control_reply *reply)
+static void print_summary(const struct hm_control_reply *reply)
 {
     const struct hm_control_node *leader =
         HM_FIND(reply->nodes, reply->nodes_count, node, node->leads && node->name.size);
@@ -183,11 +184,11 @@ static void print_verdict(const struct hm_control_reply *reply)
     printf("  epoch     %llu, event %llu\n", (unsigned long long)reply->epoch,
            (unsigned long long)reply->index);
     printf("  log       on %s: last %llu, committed %llu, applied %llu, snapshot %llu\n",
-           reply->teller.text, (unsigned long long)reply->last, (unsigned long long)reply->commit,
+           reply->reporter.text, (unsigned long long)reply->last, (unsigned long long)reply->commit,
            (unsigned long long)reply->applied, (unsigned long long)reply->snapshot);
     printf("  disk      on %s: %.*s, journal %llu KiB, sync p50 %llu us, p99 %llu us\n"
            "\n",
-           reply->teller.text, HM_TEXT(reply->disk),
+           reply->reporter.text, HM_TEXT(reply->disk),
            (unsigned long long)reply->journal_bytes / 1024, (unsigned long long)reply->sync_p50_us,
            (unsigned long long)reply->sync_p99_us);
 }
@@ -200,7 +201,7 @@ static int run_control_status(struct hm_given *given)
         return code;
     }
     if (!given->options.json) {
-        print_verdict(&reply.control_reply);
+        print_summary(&reply.control_reply);
     }
     hm_print_reply(given, &reply);
     return hm_status_exit_code((enum hm_status)reply.control_reply.status);
@@ -211,7 +212,7 @@ static int run_control_status(struct hm_given *given)
 /* clang-format off */
 #define HM_OPERATION(operation, asks, answers, ...)                                               \
     static const struct argp_option operation##_options[] = {__VA_ARGS__ {0}};
-#define HM_WORD(...)
+#define HM_ARGUMENT(...)
 #define HM_OPTION(name, letter, value, type, help, ...) {#name, letter, value, 0, help, 0},
 #define HM_QUERY(...)
 #define HM_COMMAND(...)
@@ -221,14 +222,14 @@ static int run_control_status(struct hm_given *given)
 #define HM_OPERATION(operation, asks, answers, ...)                                               \
     static const struct hm_operation operation##_operation = {                                    \
         asks, HM_MSG_##answers, (const struct hm_conf_key[]){__VA_ARGS__ {0}}};
-#define HM_WORD(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
-#define HM_OPTION(name, letter, value, type, help, ...) HM_WORD(name, type, help, __VA_ARGS__)
+#define HM_ARGUMENT(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
+#define HM_OPTION(name, letter, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
 #define HM_QUERY(...)
 #define HM_COMMAND(operation_, name_, words_, example_, run_, help_, doc_)                         \
     const struct hm_command hm_command_##operation_ = {                                           \
         .name = name_, .words = words_, .example = example_, .help = help_, .doc = doc_,          \
         .options = operation_##_options, .operation = &operation_##_operation,                    \
-        .own_bytes = sizeof(struct hm_message), .check = hm_operation_read_parameters, .run = run_};
+        .context_bytes = sizeof(struct hm_message), .check = hm_operation_read_parameters, .run = run_};
 #define HM_ROUTE(...)
 #include "core/show/operations.def"
 /* clang-format on */

@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 /* Added to --timeout: the node itself waits that long for other nodes before it answers. */
-#define PATIENCE_MS 2000
+#define EXTRA_WAIT_MS 2000
 
 /* Prints how many nodes of each role serve the change. Roles without nodes are omitted, because
  * "0/0" would look like an error. */
@@ -48,13 +48,13 @@ static void print_line(const struct hm_change_report *report, const char *subjec
 }
 
 /* If this node is not admitted, as after `revoke`, report that instead of the lagging nodes. */
-static void complain(struct hm_client *client, const struct hm_change_report *report)
+static void report_failure(struct hm_client *client, const struct hm_change_report *report)
 {
     struct hm_message own;
     if (report->status == HM_NOT_COMMITTED &&
-        hm_control_ask(&client->control, &HM_MSG(status_query), PATIENCE_MS, HM_MSG_status_reply,
-                       &client->arena, &own) == HM_OK &&
-        HM_FIND(own.status_reply.facts, own.status_reply.facts_count, field,
+        hm_control_request(&client->control, &HM_MSG(status_query), EXTRA_WAIT_MS,
+                           HM_MSG_status_reply, &client->arena, &own) == HM_OK &&
+        HM_FIND(own.status_reply.details, own.status_reply.details_count, field,
                 hm_text_is(field->key, "joining.obstacle"))) {
         hm_complain("no node serves the change: %.*s", HM_TEXT(own.status_reply.verdict));
         return;
@@ -74,7 +74,8 @@ int hm_change_request(struct hm_given *given, const struct hm_message *request, 
                       const char *what, struct hm_change_report *out)
 {
     struct hm_message reply;
-    int code = hm_client_ask(&given->client, request, PATIENCE_MS, HM_MSG_change_report, &reply);
+    int code =
+        hm_client_request(&given->client, request, EXTRA_WAIT_MS, HM_MSG_change_report, &reply);
     if (code != EXIT_OK) {
         return code;
     }
@@ -91,7 +92,7 @@ int hm_change_request(struct hm_given *given, const struct hm_message *request, 
         hm_print_reply(given, &reply);
     } else {
         print_line(report, subject, what);
-        complain(&given->client, report);
+        report_failure(&given->client, report);
     }
     return hm_status_exit_code((enum hm_status)report->status);
 }

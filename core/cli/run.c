@@ -57,7 +57,7 @@ struct run {
     uint64_t read_ms;      /* when the files were read last: Unix milliseconds */
     uint64_t restart_keys; /* keys that changed since the start and need a restart */
     struct hm_node_counter counters[2];
-    struct hm_place_of_node place;
+    struct hm_node_location place;
     struct hm_node_config node;
     struct hm_token token; /* from `token_file` */
     struct hm_buf token_file;
@@ -138,7 +138,7 @@ static void on_stopped(void *context, enum hm_status status, const char *why)
 
 /* ---- configuration of the node ---- */
 
-static void set_node(const struct hm_settings *settings, const struct hm_place_of_node *place,
+static void set_node(const struct hm_settings *settings, const struct hm_node_location *place,
                      struct hm_node_config *node)
 {
     *node = (struct hm_node_config){
@@ -248,7 +248,7 @@ static void notify_restarts(struct run *run, const struct hm_conf_diff *diff, bo
     notify_state(run, "", NULL, diff->restarts ? hm_buf_text(&text) : NULL);
 }
 
-static void reload(struct run *run)
+static void reload_config(struct run *run)
 {
     struct hm_settings fresh, *now = &run->settings;
     const struct hm_settings *first = run->old_count ? run->old : &run->settings;
@@ -298,7 +298,7 @@ static void on_signal(uv_signal_t *handle, int number)
 {
     struct run *run = handle->data;
     if (number == SIGHUP && !run->options->temporary) {
-        reload(run);
+        reload_config(run);
         return;
     }
     if (run->stopping) {
@@ -527,7 +527,7 @@ static int run_node(struct run *run)
 
 /* Quarantines the control data, so that the node joins as a new node. Used for a fenced node
  * after `control rejoin`, and for a node that lost its journal. */
-static int put_aside(struct run *run)
+static int quarantine_data(struct run *run)
 {
     HM_LOCAL(hm_buf, where);
     HM_LOCAL(hm_buf, error);
@@ -553,7 +553,7 @@ static int run_once(const struct hm_run_options *options, struct hm_socket_hando
         hm_log_init(&run.log, level_of(&run.settings));
         code = run_node(&run);
         if (run.end == HM_STALE || (run.end == HM_NOT_READY && run.error.size == 0)) {
-            code = run.end == HM_STALE ? put_aside(&run) : EXIT_OK;
+            code = run.end == HM_STALE ? quarantine_data(&run) : EXIT_OK;
             *again = code == EXIT_OK && !run.stopping;
         }
         hm_log_fini(&run.log);

@@ -9,20 +9,21 @@
 
 /* Appends the check's result to the reason of each failing instance. Unreachable hosts are
  * skipped. */
-static void explain(struct hm_client *client, struct hm_instances_reply *services)
+static void append_check_results(struct hm_client *client, struct hm_instances_reply *services)
 {
     struct hm_message reply = {.kind = HM_MSG_answer};
-    unsigned asked = 0;
+    unsigned requested = 0;
     for (uint32_t i = 0; i < services->instances_count && reply.kind != HM_MSG_NONE; i++) {
         struct hm_instance_view *instance = &services->instances[i];
         if (instance->health == HM_HEALTH_PASSING ||
-            (instance->served && instance->health == HM_HEALTH_UNKNOWN) || asked++ == HOSTS_MAX) {
+            (instance->served && instance->health == HM_HEALTH_UNKNOWN) ||
+            requested++ == HOSTS_MAX) {
             continue;
         }
         struct hm_message query =
             HM_MSG(checks_query, .host = instance->host, .service = instance->service);
-        enum hm_status status = hm_control_ask(&client->control, &query, CHECKS_MS,
-                                               HM_MSG_checks_reply, &client->arena, &reply);
+        enum hm_status status = hm_control_request(&client->control, &query, CHECKS_MS,
+                                                   HM_MSG_checks_reply, &client->arena, &reply);
         for (uint32_t j = 0; status == HM_OK && j < reply.checks_reply.checks_count; j++) {
             const struct hm_check_state *state = &reply.checks_reply.checks[j];
             if (state->port == instance->addr.port) {
@@ -37,10 +38,10 @@ static void explain(struct hm_client *client, struct hm_instances_reply *service
 int hm_run_services(struct hm_given *given)
 {
     struct hm_client *client = &given->client;
-    const struct hm_message *question = given->own;
+    const struct hm_message *request = given->own;
     struct hm_message reply;
     struct hm_instances_reply *services = &reply.instances_reply;
-    int code = hm_client_ask(client, question, 0, HM_MSG_instances_reply, &reply);
+    int code = hm_client_request(client, request, 0, HM_MSG_instances_reply, &reply);
     if (code != EXIT_OK) {
         return code;
     }
@@ -48,7 +49,7 @@ int hm_run_services(struct hm_given *given)
         return hm_complain_status(services->status, services->reason);
     }
     if (given->words[0]) {
-        explain(client, services);
+        append_check_results(client, services);
     }
     hm_print_reply(given, &reply);
     if (services->reason.size && !given->options.json) { /* applies to the whole list */

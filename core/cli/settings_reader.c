@@ -191,7 +191,7 @@ static void load_modules(struct hm_settings *settings, struct hm_loader *loader,
          path = path->next) {
         if (access(path->text, R_OK) != 0) {
             report_bad_path(path, errno, errors);
-        } else if (loader->own_only) {
+        } else if (loader->ignores_configured_paths) {
             left_away = path->text;
         } else {
             hm_loader_add_path(loader, path->text);
@@ -208,20 +208,21 @@ static void load_modules(struct hm_settings *settings, struct hm_loader *loader,
 
 /* Combines the core's schema with the modules' schemas. If `settings` is NULL, all modules are
  * treated as loaded. */
-static const struct hm_conf_schema *compose(struct hm_arena *arena, const struct hm_loader *loader,
-                                            const struct hm_settings *settings)
+static const struct hm_conf_schema *build_schema(struct hm_arena *arena,
+                                                 const struct hm_loader *loader,
+                                                 const struct hm_settings *settings)
 {
-    struct hm_conf_part parts[2 * HM_LOADER_MODULES_MAX];
+    struct hm_conf_extension parts[2 * HM_LOADER_MODULES_MAX];
     size_t count = 0;
     for (size_t i = 0; i < loader->module_count; i++) {
         const struct hm_module *module = loader->modules[i];
         bool loaded = !settings || has_module(settings, module);
         if (module->schema) {
             parts[count++] =
-                (struct hm_conf_part){module->name, module->schema, module->name, loaded};
+                (struct hm_conf_extension){module->name, module->schema, module->name, loaded};
         }
         if (module->root) {
-            parts[count++] = (struct hm_conf_part){NULL, module->root, module->name, loaded};
+            parts[count++] = (struct hm_conf_extension){NULL, module->root, module->name, loaded};
         }
     }
     return hm_conf_compose(arena, &hm_conf_root_schema, parts, count);
@@ -239,17 +240,17 @@ static void load_all(struct hm_loader *loader)
 const struct hm_conf_schema *hm_settings_schema(struct hm_arena *arena, struct hm_loader *loader)
 {
     load_all(loader);
-    return compose(arena, loader, NULL);
+    return build_schema(arena, loader, NULL);
 }
 
 /* Parses again with the schemas of all installed modules, so that the error for an unknown key
  * can name the unloaded module that it belongs to. */
-static void explain(struct hm_settings *settings, struct hm_loader *loader,
-                    const struct sources *sources, struct hm_conf_errors *errors)
+static void explain_error(struct hm_settings *settings, struct hm_loader *loader,
+                          const struct sources *sources, struct hm_conf_errors *errors)
 {
     load_all(loader);
-    hm_conf_free(
-        parse_sources(sources, compose(&settings->arena, loader, settings), HM_CONF_WHOLE, errors));
+    hm_conf_free(parse_sources(sources, build_schema(&settings->arena, loader, settings),
+                               HM_CONF_WHOLE, errors));
 }
 
 static void adopt_tree(struct hm_settings *settings, struct hm_conf *conf)
@@ -358,8 +359,8 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
         load_modules(&settings, loader, hm_conf_root(peeked), &errors);
         hm_conf_free(peeked);
         size_t module_errors = errors.count;
-        struct hm_conf *conf = parse_sources(&sources, compose(&settings.arena, loader, &settings),
-                                             HM_CONF_WHOLE, &errors);
+        struct hm_conf *conf = parse_sources(
+            &sources, build_schema(&settings.arena, loader, &settings), HM_CONF_WHOLE, &errors);
         bool reads = errors.count == 0;
         if (reads) {
             adopt_tree(&settings, conf);
@@ -378,7 +379,7 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
                 errors.count = module_errors; /* drop key errors, because the missing module's
                                                  schema is unknown */
             } else if (!reads && errors.count > module_errors) {
-                explain(&settings, loader, &sources, &reported);
+                explain_error(&settings, loader, &sources, &reported);
                 errors.count = module_errors;
             }
             for (size_t i = 0; i < reported.count; i++) {
@@ -399,7 +400,8 @@ void hm_settings_peek(const char *file, const struct hm_loader *loader, struct h
     HM_LOCAL(hm_buf, error);
     (void)!read_sources(&sources, file, &error);
     *out = (struct hm_settings){0};
-    out->conf = parse_sources(&sources, compose(&out->arena, loader, NULL), HM_CONF_PEEK, &errors);
+    out->conf =
+        parse_sources(&sources, build_schema(&out->arena, loader, NULL), HM_CONF_PEEK, &errors);
     out->root = hm_conf_root(out->conf);
     free_sources(&sources);
 }
@@ -434,7 +436,8 @@ enum hm_status hm_settings_read_key(const struct hm_settings *settings, struct h
 {
     const struct hm_conf_origin *at = &hm_conf_get(settings->root, "key_file")->origin;
     HM_LOCAL(hm_buf, reason);
-    enum hm_status status = hm_keyfile_read(hm_conf_text(settings->root, "key_file"), out, &reason);
+    enum hm_status status =
+        hm_key_file_read(hm_conf_text(settings->root, "key_file"), out, &reason);
     if (status == HM_OK && !hm_key_has_root(out)) {
         hm_buf_clear(&reason);
         hm_buf_printf(&reason,
@@ -464,7 +467,7 @@ enum hm_status hm_settings_read_root_key(const struct hm_settings *settings,
         return HM_OK;
     }
     const struct hm_roots roots = hm_roots_of(key);
-    enum hm_status status = hm_keyfile_read_root(path, out, &reason);
+    enum hm_status status = hm_key_file_read_root(path, out, &reason);
     if (status == HM_OK && !hm_roots_include(&roots, out)) {
         hm_buf_printf(&reason,
                       "the root key %s does not belong to the cluster key %s. Use root.key and "

@@ -22,10 +22,10 @@ static void print_fields(const struct hm_status_reply *reply, bool all)
     size_t width = 0;
     size_t hidden = 0;
     printf("%.*s\n", HM_TEXT(reply->verdict));
-    for (uint32_t i = 0; i < reply->facts_count; i++) {
-        width = hm_max(reply->facts[i].key.size, width);
+    for (uint32_t i = 0; i < reply->details_count; i++) {
+        width = hm_max(reply->details[i].key.size, width);
     }
-    HM_EACH(reply->facts, reply->facts_count, field) {
+    HM_EACH(reply->details, reply->details_count, field) {
         if (!all && is_counter(field)) {
             hidden++;
             continue;
@@ -47,7 +47,7 @@ static int run_status(struct hm_given *given)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(status_query);
-    int code = hm_client_ask(&given->client, &query, 0, HM_MSG_status_reply, &reply);
+    int code = hm_client_request(&given->client, &query, 0, HM_MSG_status_reply, &reply);
     if (code != EXIT_OK) {
         return code;
     }

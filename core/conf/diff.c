@@ -81,8 +81,9 @@ static void add_change(struct hm_conf_diff *diff, const char *prefix,
 static void compare_maps(const struct hm_conf_node *before, const struct hm_conf_node *after,
                          const char *prefix, struct hm_conf_diff *diff);
 
-static void compare(const struct hm_conf_node *map, const struct hm_conf_node *before,
-                    const struct hm_conf_node *after, const char *prefix, struct hm_conf_diff *diff)
+static void compare_nodes(const struct hm_conf_node *map, const struct hm_conf_node *before,
+                          const struct hm_conf_node *after, const char *prefix,
+                          struct hm_conf_diff *diff)
 {
     bool both_maps = before && after && before->schema && after->schema &&
                      before->shape == HM_CONF_ONE && after->shape == HM_CONF_ONE;
@@ -99,11 +100,11 @@ static void compare_maps(const struct hm_conf_node *before, const struct hm_conf
                          const char *prefix, struct hm_conf_diff *diff)
 {
     for (const struct hm_conf_node *node = before->first; node; node = node->next) {
-        compare(after, node, hm_conf_child(after, node->name), prefix, diff);
+        compare_nodes(after, node, hm_conf_child(after, node->name), prefix, diff);
     }
     for (const struct hm_conf_node *node = after->first; node; node = node->next) {
         if (!hm_conf_child(before, node->name)) {
-            compare(after, NULL, node, prefix, diff);
+            compare_nodes(after, NULL, node, prefix, diff);
         }
     }
 }

@@ -3,7 +3,8 @@
 
 #include <string.h>
 
-static size_t add_part(struct hm_conf_key *keys, size_t count, const struct hm_conf_part *part)
+static size_t add_extension(struct hm_conf_key *keys, size_t count,
+                            const struct hm_conf_extension *part)
 {
     const struct hm_conf_key section = {
         .name = part->section,
@@ -24,14 +25,14 @@ static size_t add_part(struct hm_conf_key *keys, size_t count, const struct hm_c
 
 const struct hm_conf_schema *hm_conf_compose(struct hm_arena *arena,
                                              const struct hm_conf_schema *root,
-                                             const struct hm_conf_part *parts, size_t count)
+                                             const struct hm_conf_extension *parts, size_t count)
 {
     size_t room = root->count + HM_SUM(parts, count, part, part->section ? 1 : part->schema->count);
     struct hm_conf_key *keys = hm_arena_alloc(arena, room, sizeof *keys);
     memcpy(keys, root->keys, root->count * sizeof *keys);
     size_t used = root->count;
     for (size_t i = 0; i < count; i++) {
-        used = add_part(keys, used, &parts[i]);
+        used = add_extension(keys, used, &parts[i]);
     }
     struct hm_conf_schema *whole = hm_arena_alloc(arena, 1, sizeof *whole);
     *whole = (struct hm_conf_schema){.keys = keys, .count = used, .help = root->help};

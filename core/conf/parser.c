@@ -41,13 +41,13 @@ struct hm_conf_node *hm_conf_node_new(struct hm_conf *conf, struct hm_conf_node 
 static void refuse_form(struct reader *reader, struct hm_conf_node *node)
 {
     const struct hm_conf_key *key = node->key;
-    struct hm_conf_origin at = hm_conf_events_place(&reader->events);
+    struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
     node->broken = true;
     if (hm_conf_events_at(&reader->events, YAML_ALIAS_EVENT)) {
         return; /* reported already */
     }
     const char *name = key ? key->name : "the file";
-    const char *wanted = hm_conf_type_words(key ? key->type : HM_CONF_MAP)->article;
+    const char *wanted = hm_conf_type_terms(key ? key->type : HM_CONF_MAP)->article;
     if (!reader->conf->is_yaml) {
         hm_conf_error(reader->errors, &at, "%s must be %s, not %s", name,
                       node->shape == HM_CONF_LIST  ? "a list"
@@ -55,21 +55,21 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
                                                    : "a map",
                       hm_conf_events_at_nothing(&reader->events)
                           ? "null"
-                          : hm_conf_events_word(&reader->events));
+                          : hm_conf_events_kind_text(&reader->events));
     } else if (node->shape == HM_CONF_LIST) {
         hm_conf_error(reader->errors, &at, "%s must be a list, not %s: write %s", name,
-                      hm_conf_events_word(&reader->events),
+                      hm_conf_events_kind_text(&reader->events),
                       key->type == HM_CONF_MAP ? "- before each entry" : "[one, two]");
     } else if (node->shape != HM_CONF_ONE || !key || key->type == HM_CONF_MAP) {
         hm_conf_error(reader->errors, &at, "%s must be a map, not %s: write 'name: value' lines",
-                      name, hm_conf_events_word(&reader->events));
+                      name, hm_conf_events_kind_text(&reader->events));
     } else if (hm_conf_events_at_nothing(&reader->events)) {
         hm_conf_error(reader->errors, &at, "%s has no value: specify %s, or remove the line", name,
                       wanted);
     } else {
-        const char *example = hm_conf_type_words(key->type)->example;
+        const char *example = hm_conf_type_terms(key->type)->example;
         hm_conf_error(reader->errors, &at, "%s must be %s, not %s%s%s", name, wanted,
-                      hm_conf_events_word(&reader->events), example ? ": " : "",
+                      hm_conf_events_kind_text(&reader->events), example ? ": " : "",
                       example ? example : "");
     }
     hm_conf_events_skip(&reader->events);
@@ -103,7 +103,7 @@ static void read_scalar(struct reader *reader, struct hm_conf_node *node)
     }
     HM_LOCAL(hm_buf, why);
     if (!hm_conf_value_read(node, text, &reader->conf->arena, &why)) {
-        struct hm_conf_origin at = hm_conf_events_place(&reader->events);
+        struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
         hm_conf_error(reader->errors, &at, "%s: %s", node->key->name, hm_buf_text(&why));
         node->broken = true;
     }
@@ -112,7 +112,7 @@ static void read_scalar(struct reader *reader, struct hm_conf_node *node)
 static void read_item(struct reader *reader, struct hm_conf_node *list)
 {
     struct hm_conf_node *item = hm_conf_node_new(reader->conf, list, list->key, HM_CONF_ONE, NULL);
-    item->origin = hm_conf_events_place(&reader->events);
+    item->origin = hm_conf_events_origin(&reader->events);
     item->document = reader->conf->documents;
     read_value(reader, item);
 }
@@ -143,7 +143,7 @@ static void read_list(struct reader *reader, struct hm_conf_node *list)
 
 /* ---- maps and tables ---- */
 
-static void tell_unknown(struct reader *reader, const struct hm_conf_node *map, const char *name)
+static void report_unknown(struct reader *reader, const struct hm_conf_node *map, const char *name)
 {
     if (hm_conf_errors_full(reader->errors)) {
         reader->errors->dropped++;
@@ -153,7 +153,7 @@ static void tell_unknown(struct reader *reader, const struct hm_conf_node *map, 
     hm_buf_printf(&text, "unknown key %s%s%s: ", HM_QUOTED(name), map->key ? " in " : "",
                   map->key ? map->key->name : "");
     hm_conf_print_way_out(reader->conf, map->schema, name, &text);
-    struct hm_conf_origin at = hm_conf_events_place(&reader->events);
+    struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
     hm_conf_error(reader->errors, &at, "%s", hm_buf_text(&text));
 }
 
@@ -163,7 +163,7 @@ static const struct hm_conf_key *find_row(struct reader *reader, const struct hm
     const struct hm_conf_key *key = hm_conf_row(map->schema, name);
     if (key) {
         if (key->needs && reader->conf->mode == HM_CONF_WHOLE) {
-            struct hm_conf_origin at = hm_conf_events_place(&reader->events);
+            struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
             hm_conf_error(reader->errors, &at,
                           "%s belongs to module %s, which this node does not load: add %s to "
                           "'roles' or 'middlewares', %s",
@@ -176,7 +176,7 @@ static const struct hm_conf_key *find_row(struct reader *reader, const struct hm
         return key->needs ? NULL : key;
     }
     if (map->key || reader->conf->mode == HM_CONF_WHOLE) {
-        tell_unknown(reader, map, name);
+        report_unknown(reader, map, name);
     }
     return NULL;
 }
@@ -188,7 +188,7 @@ static const struct hm_conf_key *find_entry(struct reader *reader, const struct 
     if (map->shape == HM_CONF_ONE) {
         return find_row(reader, map, name);
     }
-    struct hm_conf_origin at = hm_conf_events_place(&reader->events);
+    struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
     if (map->count >= TABLE_ENTRIES_MAX) {
         hm_conf_error(reader->errors, &at,
                       "%s has more than 1024 entries: remove the remaining entries",
@@ -196,7 +196,7 @@ static const struct hm_conf_key *find_entry(struct reader *reader, const struct 
         return NULL;
     }
     if (!hm_conf_name_fits(map->key->names, name)) {
-        const struct hm_conf_type_words *words = hm_conf_type_words(map->key->names);
+        const struct hm_conf_type_terms *words = hm_conf_type_terms(map->key->names);
         hm_conf_error(reader->errors, &at, "%s: the name %s is not %s%s%s", map->key->name,
                       HM_QUOTED(name), words->article, words->example ? ": " : "",
                       words->example ? words->example : "");
@@ -247,7 +247,7 @@ static const char *copy_name(struct hm_conf *conf, const char *text)
 
 static void read_entry(struct reader *reader, struct hm_conf_node *map)
 {
-    struct hm_conf_origin at = hm_conf_events_place(&reader->events);
+    struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
     struct hm_conf_node *node = NULL;
     if (hm_conf_events_at(&reader->events, YAML_SCALAR_EVENT)) {
         const char *text = hm_conf_events_text(&reader->events);
@@ -258,7 +258,7 @@ static void read_entry(struct reader *reader, struct hm_conf_node *map)
         node = key ? open_entry(reader, map, key, name, at) : NULL;
     } else if (!hm_conf_events_at(&reader->events, YAML_ALIAS_EVENT)) {
         hm_conf_error(reader->errors, &at, "a key must be a single word, not %s",
-                      hm_conf_events_word(&reader->events));
+                      hm_conf_events_kind_text(&reader->events));
         hm_conf_events_skip(&reader->events);
     }
     hm_conf_events_advance(&reader->events);
@@ -331,7 +331,7 @@ static void read_file(struct reader *reader)
     hm_conf_events_advance(&reader->events); /* document end */
     hm_conf_events_advance(&reader->events);
     if (!reader->events.over && !hm_conf_events_at(&reader->events, YAML_STREAM_END_EVENT)) {
-        struct hm_conf_origin at = hm_conf_events_place(&reader->events);
+        struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
         hm_conf_error(reader->errors, &at,
                       "multiple YAML documents (---) are not supported: move this document to a "
                       "separate file in conf.d");

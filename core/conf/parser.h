@@ -10,7 +10,7 @@
 #define HM_CONF_BYTES_MAX (4u << 20) /* per file */
 
 /* Keys that a module adds: a section of the root or, if `section` is NULL, keys of the root. */
-struct hm_conf_part {
+struct hm_conf_extension {
     const char *section;
     const struct hm_conf_schema *schema;
     const char *module; /* name of the module, for messages */
@@ -21,7 +21,7 @@ struct hm_conf_part {
  * schemas of the parts. If two parts define the same key, the first takes precedence. */
 const struct hm_conf_schema *hm_conf_compose(struct hm_arena *arena,
                                              const struct hm_conf_schema *root,
-                                             const struct hm_conf_part *parts, size_t count);
+                                             const struct hm_conf_extension *parts, size_t count);
 
 struct hm_conf;
 

@@ -11,7 +11,7 @@ void hm_conf_describe_value(const struct hm_conf_key *key, struct hm_buf *out)
         [HM_CONF_LISTS] = "map of names to lists of: ",
     };
     hm_buf_append_text(out, shapes[key->shape]);
-    hm_buf_append_text(out, hm_conf_type_words(key->type)->word);
+    hm_buf_append_text(out, hm_conf_type_terms(key->type)->word);
     for (const char *const *choice = key->choices; choice && *choice; choice++) {
         hm_buf_printf(out, "%s%s", choice == key->choices ? " of " : ", ", *choice);
     }

@@ -92,8 +92,8 @@ static void finish_value(struct hm_conf *conf, struct hm_conf_node *node,
     remove_broken(node);
 }
 
-static void tell_missing(const struct hm_conf_node *map, const struct hm_conf_key *key,
-                         const char *names, struct hm_conf_errors *errors)
+static void report_missing(const struct hm_conf_node *map, const struct hm_conf_key *key,
+                           const char *names, struct hm_conf_errors *errors)
 {
     hm_conf_error(errors, &map->origin, "%s is missing%s%s: %s", names, map->key ? " in " : "",
                   map->key ? map->key->name : "", key->help);
@@ -127,7 +127,7 @@ static void check_group(const struct hm_conf_node *map, size_t first_row,
         set = node ? node : set;
     }
     if (!set && first->required) {
-        tell_missing(map, first, hm_buf_text(&names), errors);
+        report_missing(map, first, hm_buf_text(&names), errors);
     }
 }
 
@@ -144,7 +144,7 @@ static void check_row(const struct hm_conf_node *map, size_t row, struct hm_conf
     if (key->one_of) {
         check_group(map, row, errors);
     } else if (key->required && is_missing(map, key)) {
-        tell_missing(map, key, key->name, errors);
+        report_missing(map, key, key->name, errors);
     }
 }
 

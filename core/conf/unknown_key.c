@@ -35,7 +35,7 @@ void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_sche
         best = hm_text_closer(name, best, schema->keys[i].name);
     }
     /* Only a node's file has roles. Requests and settings of DNS filters are parsed here, too. */
-    bool takes_modules = schema == conf->schema && hm_conf_row(schema, "roles");
+    bool accepts_modules = schema == conf->schema && hm_conf_row(schema, "roles");
     HM_LOCAL(hm_buf, path);
     const struct hm_renamed *renamed = hm_renamed_find(HM_RENAMED_KEY, "", hm_bytes_of_text(name));
     if (renamed && hm_conf_row(schema, renamed->new_name)) {
@@ -50,7 +50,7 @@ void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_sche
                                      ? "it belongs at the top level, without indentation"
                                      : "it belongs at the top level");
         hm_buf_append(text, path.data, path.size);
-    } else if (takes_modules) {
+    } else if (accepts_modules) {
         hm_buf_append_text(text, "if this is a module's section, add the module to 'roles' or "
                                  "'middlewares'; otherwise remove the key");
     } else {

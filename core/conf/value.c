@@ -165,7 +165,7 @@ bool hm_conf_read_prefix(const char *text, struct hm_addr *out, int64_t *bits_ou
     return true;
 }
 
-static const struct hm_conf_type_words type_words[] = {
+static const struct hm_conf_type_terms type_terms[] = {
     [HM_CONF_TEXT] = {"text", "a string", NULL},
     [HM_CONF_CHOICE] = {"choice", "one of the choices", NULL},
     [HM_CONF_FLAG] = {"flag", "a boolean", "use true or false"},
@@ -194,10 +194,10 @@ static const struct hm_conf_type_words type_words[] = {
     [HM_CONF_MAP] = {"map", "a map", NULL},
 };
 
-const struct hm_conf_type_words *hm_conf_type_words(enum hm_conf_type type)
+const struct hm_conf_type_terms *hm_conf_type_terms(enum hm_conf_type type)
 {
-    HM_ASSERT((size_t)type < HM_COUNT(type_words));
-    return &type_words[type];
+    HM_ASSERT((size_t)type < HM_COUNT(type_terms));
+    return &type_terms[type];
 }
 
 bool hm_conf_name_fits(enum hm_conf_type type, const char *text)
@@ -331,9 +331,9 @@ bool hm_conf_value_read(struct hm_conf_node *node, const char *text, struct hm_a
         /* Do not quote an invalid path: it may be a secret that was pasted instead of a file
          * name. */
         hm_buf_printf(why, "%s is not %s: %s", key->type == HM_CONF_PATH ? "this" : HM_QUOTED(text),
-                      type_words[key->type].article,
+                      type_terms[key->type].article,
                       strcmp(text, "..") == 0 ? "replace this placeholder with the existing values"
-                                              : type_words[key->type].example);
+                                              : type_terms[key->type].example);
         return false;
     }
     node->text = copy;

@@ -7,13 +7,13 @@
 #include <hivemind/base.h>
 
 /* Words for messages about a type. */
-struct hm_conf_type_words {
+struct hm_conf_type_terms {
     const char *word;    /* "duration" */
     const char *article; /* "a duration" */
     const char *example; /* how to write a valid value; NULL if every text is one */
 };
 
-const struct hm_conf_type_words *hm_conf_type_words(enum hm_conf_type type);
+const struct hm_conf_type_terms *hm_conf_type_terms(enum hm_conf_type type);
 
 /* Parses `text` by the type of `node->key`, and stores the value in the node; the text is copied
  * into `arena`. False, with a sentence in `why`: invalid value. */

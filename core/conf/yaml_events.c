@@ -39,7 +39,7 @@ void hm_conf_events_init_tokens(struct hm_conf_events *events, struct hm_conf_or
     *events = (struct hm_conf_events){.errors = errors, .start = start, .tokens = tokens};
 }
 
-static struct hm_conf_origin place_of_mark(const struct hm_conf_events *events, yaml_mark_t mark)
+static struct hm_conf_origin origin_of_mark(const struct hm_conf_events *events, yaml_mark_t mark)
 {
     struct hm_conf_origin origin = events->start;
     origin.line = (uint32_t)mark.line + 1;
@@ -47,9 +47,9 @@ static struct hm_conf_origin place_of_mark(const struct hm_conf_events *events, 
     return origin;
 }
 
-struct hm_conf_origin hm_conf_events_place(const struct hm_conf_events *events)
+struct hm_conf_origin hm_conf_events_origin(const struct hm_conf_events *events)
 {
-    return place_of_mark(events, events->event.start_mark);
+    return origin_of_mark(events, events->event.start_mark);
 }
 
 static void give_up(struct hm_conf_events *events, struct hm_conf_origin at, const char *text)
@@ -72,7 +72,7 @@ static yaml_mark_t mark_at(struct hm_bytes text, size_t offset)
 }
 
 /* Reports a syntax error with libyaml's message, and a hint about the usual cause. */
-static void tell_broken(struct hm_conf_events *events)
+static void report_syntax_error(struct hm_conf_events *events)
 {
     static const struct {
         const char *problem;
@@ -114,7 +114,7 @@ static void tell_broken(struct hm_conf_events *events)
                       yaml->context_mark.line + 1);
     }
     hm_buf_printf(&text, "%s%s", hint ? ": " : "", hint ? hint : "");
-    give_up(events, place_of_mark(events, mark), hm_buf_text(&text));
+    give_up(events, origin_of_mark(events, mark), hm_buf_text(&text));
 }
 
 static void check_limits(struct hm_conf_events *events)
@@ -127,9 +127,9 @@ static void check_limits(struct hm_conf_events *events)
     events->depth -= end;
     events->values += start || event->type == YAML_SCALAR_EVENT;
     if (events->depth > DEPTH_MAX) {
-        give_up(events, hm_conf_events_place(events), "nested deeper than 32 levels");
+        give_up(events, hm_conf_events_origin(events), "nested deeper than 32 levels");
     } else if (events->values > HM_CONF_VALUES_MAX) {
-        give_up(events, hm_conf_events_place(events), "more than 262144 values in one file");
+        give_up(events, hm_conf_events_origin(events), "more than 262144 values in one file");
     }
 }
 
@@ -149,7 +149,7 @@ static void refuse_extras(struct hm_conf_events *events)
         anchor = event->data.sequence_start.anchor;
         tag = event->data.sequence_start.tag;
     }
-    struct hm_conf_origin at = hm_conf_events_place(events);
+    struct hm_conf_origin at = hm_conf_events_origin(events);
     if (event->type == YAML_ALIAS_EVENT) {
         hm_conf_error(events->errors, &at,
                       "aliases (*name) are not supported: write the value explicitly");
@@ -196,7 +196,7 @@ void hm_conf_events_advance(struct hm_conf_events *events)
     }
     yaml_event_delete(&events->event);
     if (!yaml_parser_parse(&events->yaml, &events->event)) {
-        tell_broken(events);
+        report_syntax_error(events);
         return;
     }
     refuse_extras(events);
@@ -224,7 +224,7 @@ const char *hm_conf_events_text(struct hm_conf_events *events)
 {
     const char *text = (const char *)events->event.data.scalar.value;
     size_t size = events->event.data.scalar.length;
-    struct hm_conf_origin at = hm_conf_events_place(events);
+    struct hm_conf_origin at = hm_conf_events_origin(events);
     if (memchr(text, '\0', size)) {
         hm_conf_error(events->errors, &at, "a NUL character is not allowed: remove it");
         return NULL;
@@ -247,7 +247,7 @@ bool hm_conf_events_at_nothing(const struct hm_conf_events *events)
     return *text == '\0' || strcmp(text, "~") == 0 || strcmp(text, "null") == 0;
 }
 
-const char *hm_conf_events_word(const struct hm_conf_events *events)
+const char *hm_conf_events_kind_text(const struct hm_conf_events *events)
 {
     switch (events->event.type) {
     case YAML_MAPPING_START_EVENT:

@@ -40,10 +40,10 @@ bool hm_conf_events_at(const struct hm_conf_events *events, yaml_event_type_t ty
 /* True at a plain scalar that is empty, ~ or null. */
 bool hm_conf_events_at_nothing(const struct hm_conf_events *events);
 
-struct hm_conf_origin hm_conf_events_place(const struct hm_conf_events *events);
+struct hm_conf_origin hm_conf_events_origin(const struct hm_conf_events *events);
 
 /* The kind of the current value: "a map", "a list" or "a single value". */
-const char *hm_conf_events_word(const struct hm_conf_events *events);
+const char *hm_conf_events_kind_text(const struct hm_conf_events *events);
 
 /* Returns the current scalar as a C string, valid until the next event. Reports an error and
  * returns NULL if the scalar contains a NUL or is too long. */

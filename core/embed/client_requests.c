@@ -81,9 +81,9 @@ static void end_call(struct hivemind_participant *participant, struct embed_call
                      enum hm_status status, uint64_t index, struct hm_bytes reason)
 {
     /* Copy first, because `reason` may be call->reason. */
-    struct hm_bytes told = hm_bytes_copy(reason);
+    struct hm_bytes reported = hm_bytes_copy(reason);
     hm_bytes_free(call->reason);
-    call->reason = told;
+    call->reason = reported;
     call->status = status;
     call->index = index;
     HM_ASSERT(participant->queued_bytes >= call->call.message.size + CALL_BYTES);
@@ -135,9 +135,9 @@ void embed_calls_fini(struct hivemind_participant *participant)
 
 /* ---- public API ---- */
 
-static enum hm_status submit(struct hivemind_participant *participant, struct hm_id session,
-                             uint64_t seq, const void *data, size_t size, hivemind_done *done,
-                             void *context)
+static enum hm_status submit_request(struct hivemind_participant *participant, struct hm_id session,
+                                     uint64_t seq, const void *data, size_t size,
+                                     hivemind_done *done, void *context)
 {
     struct embed_call *call = NULL;
     if (size > HIVEMIND_ENTRY_BYTES_MAX) {
@@ -156,7 +156,7 @@ static enum hm_status submit(struct hivemind_participant *participant, struct hm
 enum hm_status hivemind_submit(struct hivemind_participant *participant, const void *data,
                                size_t size, hivemind_done *done, void *context)
 {
-    return submit(participant, (struct hm_id){0}, 0, data, size, done, context);
+    return submit_request(participant, (struct hm_id){0}, 0, data, size, done, context);
 }
 
 /* Returns the log time in Unix ms. After a clock error, it can be ahead of the local clock. */
@@ -187,7 +187,7 @@ enum hm_status hivemind_submit_once(struct hivemind_participant *participant,
         return embed_fail(participant->server, HM_BAD_ARGUMENT,
                           "the session ID must not be zero, and sequence numbers start at 1");
     }
-    return submit(participant, id, seq, data, size, done, context);
+    return submit_request(participant, id, seq, data, size, done, context);
 }
 
 enum hm_status hivemind_barrier(struct hivemind_participant *participant, hivemind_done *done,
@@ -197,9 +197,9 @@ enum hm_status hivemind_barrier(struct hivemind_participant *participant, hivemi
     return open_call(participant, EMBED_BARRIER, (struct hm_bytes){0}, done, context, &call);
 }
 
-static enum hm_status ask_change(struct hivemind_participant *participant,
-                                 enum embed_call_kind kind, struct hivemind_id id,
-                                 const char *address, hivemind_done *done, void *context)
+static enum hm_status request_change(struct hivemind_participant *participant,
+                                     enum embed_call_kind kind, struct hivemind_id id,
+                                     const char *address, hivemind_done *done, void *context)
 {
     struct embed_call *call = NULL;
     struct hm_peer peer = {0};
@@ -222,19 +222,19 @@ static enum hm_status ask_change(struct hivemind_participant *participant,
 enum hm_status hivemind_add(struct hivemind_participant *participant,
                             const struct hivemind_peer *peer, hivemind_done *done, void *context)
 {
-    return ask_change(participant, EMBED_CHANGE_ADD, peer->id, peer->address, done, context);
+    return request_change(participant, EMBED_CHANGE_ADD, peer->id, peer->address, done, context);
 }
 
 enum hm_status hivemind_remove(struct hivemind_participant *participant, struct hivemind_id id,
                                hivemind_done *done, void *context)
 {
-    return ask_change(participant, EMBED_CHANGE_REMOVE, id, NULL, done, context);
+    return request_change(participant, EMBED_CHANGE_REMOVE, id, NULL, done, context);
 }
 
 enum hm_status hivemind_transfer(struct hivemind_participant *participant, struct hivemind_id id,
                                  hivemind_done *done, void *context)
 {
-    return ask_change(participant, EMBED_CHANGE_TRANSFER, id, NULL, done, context);
+    return request_change(participant, EMBED_CHANGE_TRANSFER, id, NULL, done, context);
 }
 
 /* ---- sending ---- */
@@ -267,19 +267,19 @@ static bool target_of(struct hivemind_participant *participant, struct hm_peer *
     return false;
 }
 
-static struct hm_message question_of(const struct hivemind_participant *participant,
-                                     const struct embed_call *call)
+static struct hm_message build_request(const struct hivemind_participant *participant,
+                                       const struct embed_call *call)
 {
-    const struct hm_call *asked = &call->call;
-    switch (asked->kind) {
+    const struct hm_call *requested = &call->call;
+    switch (requested->kind) {
     case EMBED_SUBMIT:
-        return HM_MSG(submit, .call = asked->id, .log = participant->log,
-                      .session = asked->request_id.session, .seq = asked->request_id.seq,
-                      .request = hm_buf_view(&asked->message));
+        return HM_MSG(submit, .call = requested->id, .log = participant->log,
+                      .session = requested->request_id.session, .seq = requested->request_id.seq,
+                      .request = hm_buf_view(&requested->message));
     case EMBED_BARRIER:
-        return HM_MSG(part_read, .call = asked->id);
+        return HM_MSG(participant_read, .call = requested->id);
     default:
-        return HM_MSG(part_change, .call = asked->id, .what = (uint8_t)asked->kind,
+        return HM_MSG(participant_change, .call = requested->id, .what = (uint8_t)requested->kind,
                       .id = call->peer.id, .addr = call->peer.addr);
     }
 }
@@ -290,32 +290,33 @@ static bool needs_session(const struct hm_call *call)
 }
 
 /* Sends a call. Returns HM_OK if it is in flight. */
-static enum hm_status ask_leader(struct hivemind_participant *participant, struct embed_call *call,
-                                 const struct hm_peer *to)
+static enum hm_status send_to_leader(struct hivemind_participant *participant,
+                                     struct embed_call *call, const struct hm_peer *to)
 {
     struct hivemind_server *server = participant->server;
-    struct hm_call *asked = &call->call;
+    struct hm_call *requested = &call->call;
     enum hm_status status = HM_OK;
     bool ours = hm_id_equal(&to->id, &server->self.id);
-    if (needs_session(asked) &&
-        !hm_client_sessions_take(&participant->sessions, &server->random, embed_wall_ms(server),
-                                 &participant->name, log_time(participant), &asked->request_id)) {
+    if (needs_session(requested) &&
+        !hm_client_sessions_assign(&participant->sessions, &server->random, embed_wall_ms(server),
+                                   &participant->name, log_time(participant),
+                                   &requested->request_id)) {
         return HM_FULL;
     }
-    struct hm_message question = question_of(participant, call);
+    struct hm_message request = build_request(participant, call);
     if (ours) {
-        status = embed_take_question(participant, to, &question);
+        status = embed_handle_request(participant, to, &request);
     } else {
-        embed_send_message(participant, to, &question);
+        embed_send_message(participant, to, &request);
     }
     if (status == HM_OK) {
-        uint32_t doublings = hm_min(asked->attempt, RESEND_DOUBLINGS);
+        uint32_t doublings = hm_min(requested->attempt, RESEND_DOUBLINGS);
         hm_ms wait = embed_is_in(participant) ? (hm_ms)RESEND_MS << doublings : CONTACT_MS;
-        asked->peer = *to;
-        asked->attempt++;
+        requested->peer = *to;
+        requested->attempt++;
         /* A request that is pending in the local log always completes, so it needs no retry
          * timer. */
-        hm_calls_try_at(calls_of(participant, asked->kind), asked,
+        hm_calls_try_at(calls_of(participant, requested->kind), requested,
                         ours ? HM_NEVER : embed_now(server) + wait);
     }
     return status;
@@ -359,12 +360,12 @@ static void settle_calls(struct hivemind_participant *participant, struct hm_cal
 }
 
 /* Sends the due calls in order. A call that cannot be sent blocks all later calls. */
-static bool ask_what_is_due(struct hivemind_participant *participant, struct hm_calls *calls)
+static bool send_due_calls(struct hivemind_participant *participant, struct hm_calls *calls)
 {
     hm_ms now = embed_now(participant->server);
     struct hm_call *call;
     struct hm_peer to;
-    bool asked = false;
+    bool requested = false;
     while ((call = hm_calls_output(calls, now))) {
         if (now >= call->deadline) {
             end_call(participant, (struct embed_call *)call, HM_TIMEOUT, 0,
@@ -375,16 +376,16 @@ static bool ask_what_is_due(struct hivemind_participant *participant, struct hm_
             participant->hint = (struct hm_peer){0}; /* the previous recipient timed out */
         }
         if (!target_of(participant, &to) ||
-            ask_leader(participant, (struct embed_call *)call, &to) != HM_OK) {
+            send_to_leader(participant, (struct embed_call *)call, &to) != HM_OK) {
             hm_ms wait = embed_is_in(participant) ? BACK_OFF_MS : CONTACT_MS;
             /* No timer is needed to wait for a session: a completing call frees one and resumes
              * the list. */
             hm_calls_pause(calls, needs_session(call) ? HM_NEVER : now + wait);
             break;
         }
-        asked = true;
+        requested = true;
     }
-    return asked;
+    return requested;
 }
 
 bool embed_calls_pump(struct hivemind_participant *participant)
@@ -397,8 +398,8 @@ bool embed_calls_pump(struct hivemind_participant *participant)
         settle_calls(participant, &participant->others);
         settle_calls(participant, &participant->submits);
     }
-    bool asked = ask_what_is_due(participant, &participant->others);
-    return ask_what_is_due(participant, &participant->submits) || asked;
+    bool requested = send_due_calls(participant, &participant->others);
+    return send_due_calls(participant, &participant->submits) || requested;
 }
 
 hm_ms embed_calls_deadline(const struct hivemind_participant *participant)
@@ -409,7 +410,7 @@ hm_ms embed_calls_deadline(const struct hivemind_participant *participant)
 }
 
 /* Resends a call immediately to the current leader. */
-static void ask_again(struct hivemind_participant *participant, struct embed_call *call)
+static void resend_call(struct hivemind_participant *participant, struct embed_call *call)
 {
     call->call.peer = (struct hm_peer){0};
     hm_calls_try_at(calls_of(participant, call->call.kind), &call->call, 0);
@@ -423,7 +424,7 @@ void embed_calls_resend(struct hivemind_participant *participant, const struct h
             struct embed_call *call = call_at(both[c], i);
             if (!call->answered && (!to || hm_id_equal(&call->call.peer.id, to))) {
                 call->call.attempt = 0;
-                ask_again(participant, call);
+                resend_call(participant, call);
             }
         }
     }
@@ -468,8 +469,8 @@ void embed_calls_applied(struct hivemind_participant *participant, const struct 
     }
 }
 
-static void take_outcome(struct hivemind_participant *participant, struct embed_call *call,
-                         const struct hm_submitted *answer)
+static void handle_outcome(struct hivemind_participant *participant, struct embed_call *call,
+                           const struct hm_submitted *answer)
 {
     unsigned kind = call->call.kind;
     enum hm_status status = (enum hm_status)answer->status;
@@ -492,35 +493,35 @@ static void take_outcome(struct hivemind_participant *participant, struct embed_
     }
 }
 
-static void take_refusal(struct hivemind_participant *participant, struct embed_call *call,
-                         const struct hm_part_untaken *answer)
+static void handle_refusal(struct hivemind_participant *participant, struct embed_call *call,
+                           const struct hm_participant_refusal *answer)
 {
     bool tells = answer->status == HM_NOT_LEADER && !embed_is_in(participant);
     if (tells) {
         participant->hint = (struct hm_peer){answer->leader, answer->addr};
     }
     if (tells && !hm_id_is_none(&answer->leader)) {
-        ask_again(participant, call);
+        resend_call(participant, call);
     } else {
         hm_calls_try_sooner(calls_of(participant, call->call.kind), &call->call,
                             embed_now(participant->server) + BACK_OFF_MS);
     }
 }
 
-void embed_take_answer(struct hivemind_participant *participant, const struct hm_peer *from,
-                       const struct hm_message *answer)
+void embed_handle_reply(struct hivemind_participant *participant, const struct hm_peer *from,
+                        const struct hm_message *answer)
 {
-    bool refusal = answer->kind == HM_MSG_part_untaken;
-    uint64_t id = refusal ? answer->part_untaken.call : answer->submitted.call;
+    bool refusal = answer->kind == HM_MSG_participant_refusal;
+    uint64_t id = refusal ? answer->participant_refusal.call : answer->submitted.call;
     struct hm_call *found = hm_calls_find(&participant->submits, id);
     found = found ? found : hm_calls_find(&participant->others, id);
     if (!found || !hm_id_equal(&found->peer.id, &from->id)) {
         return; /* the call has ended, or was sent to another participant since */
     }
     if (refusal) {
-        take_refusal(participant, (struct embed_call *)found, &answer->part_untaken);
+        handle_refusal(participant, (struct embed_call *)found, &answer->participant_refusal);
     } else {
-        take_outcome(participant, (struct embed_call *)found, &answer->submitted);
+        handle_outcome(participant, (struct embed_call *)found, &answer->submitted);
     }
 }
 

@@ -107,13 +107,13 @@ bool embed_watches_push(struct hivemind_participant *participant)
     bool more = false;
     for (size_t at = 0; at < participant->watch_count;) {
         uint64_t number = participant->watches[at].number;
-        size_t told = 0;
-        while (told < ENTRIES_A_ROUND && at < participant->watch_count &&
+        size_t reported = 0;
+        while (reported < ENTRIES_A_ROUND && at < participant->watch_count &&
                participant->watches[at].number == number &&
                push_one(participant, &participant->watches[at])) {
-            told++;
+            reported++;
         }
-        more |= told == ENTRIES_A_ROUND;
+        more |= reported == ENTRIES_A_ROUND;
         /* Callbacks may append or remove watches. The numbers are ascending, so continue after
          * this number. */
         at = HM_SEARCH(participant->watch_count, i, participant->watches[i].number <= number);

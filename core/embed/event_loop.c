@@ -75,7 +75,7 @@ static hm_ms find_deadline(struct hivemind_server *server)
 }
 
 /* Returns the milliseconds until a step is due even without I/O, or HM_NEVER. */
-static hm_ms delay(struct hivemind_server *server)
+static hm_ms next_step_delay(struct hivemind_server *server)
 {
     int of_loop = uv_backend_timeout(&server->loop);
     hm_ms now = embed_now(server);
@@ -97,7 +97,7 @@ int hivemind_timeout_ms(const struct hivemind_server *server)
     if (!server->stepping) {
         uv_update_time(&own->loop);
     }
-    hm_ms left = delay(own);
+    hm_ms left = next_step_delay(own);
     return left == HM_NEVER ? -1 : left > INT32_MAX ? INT32_MAX : (int)left;
 }
 
@@ -149,7 +149,7 @@ static bool run_loop(struct hivemind_server *server)
 static void arm_timer(struct hivemind_server *server)
 {
     /* An application that supplies its own clock also schedules the steps. */
-    hm_ms left = delay(server);
+    hm_ms left = next_step_delay(server);
     if (server->config.now_ms && left > 0) {
         left = HM_NEVER;
     }
@@ -171,7 +171,7 @@ void embed_on_disk_done(void *context, uint64_t, enum hm_status status)
     (void)embed_pump(server);
 }
 
-static void tick(struct hivemind_server *server)
+static void run_timers(struct hivemind_server *server)
 {
     hm_ms now = embed_now(server);
     hm_logs_set_wall(server->logs, now, embed_wall_ms(server));
@@ -204,7 +204,7 @@ enum hm_status hivemind_step(struct hivemind_server *server)
         server->woken = false;
         more = run_loop(server);
         more |= embed_receive(server);
-        tick(server);
+        run_timers(server);
         more |= embed_pump(server);
         more |= server->woken;
     }

@@ -1,6 +1,6 @@
-/* Sends and receives frames between servers. A frame is a part_frame message, which identifies
- * the sender, the recipient and the log, followed by one other message. Received frames are
- * untrusted until they are validated here. */
+/* Sends and receives frames between servers. A frame is a participant_frame message, which
+ * identifies the sender, the recipient and the log, followed by one other message. Received frames
+ * are untrusted until they are validated here. */
 #include "core/embed/internal.h"
 
 #include "core/base/memory.h"
@@ -61,8 +61,9 @@ void embed_send(struct hivemind_participant *participant, const struct hm_peer *
         return;
     }
     hm_buf_clear(&server->frame);
-    hm_message_encode(&server->frame, &HM_MSG(part_frame, .to = to->id, .from = server->self.id,
-                                              .addr = server->self.addr, .log = participant->name));
+    hm_message_encode(&server->frame,
+                      &HM_MSG(participant_frame, .to = to->id, .from = server->self.id,
+                              .addr = server->self.addr, .log = participant->name));
     hm_buf_append(&server->frame, message.data, message.size);
     if (server->own_transport) {
         hand_over(server, &known.addr, hm_buf_view(&server->frame));
@@ -83,7 +84,7 @@ void embed_send_message(struct hivemind_participant *participant, const struct h
 /* ---- receiving ---- */
 
 static struct hivemind_participant *participant_of(struct hivemind_server *server,
-                                                   const struct hm_part_frame *frame)
+                                                   const struct hm_participant_frame *frame)
 {
     struct hivemind_participant **found = HM_FIND(server->participants, server->participant_count,
                                                   each, hm_name_equal(&(*each)->name, &frame->log));
@@ -91,8 +92,8 @@ static struct hivemind_participant *participant_of(struct hivemind_server *serve
 }
 
 /* Dispatches a message to its handler. Returns false if the message is unexpected or rejected. */
-static bool dispatch(struct hivemind_participant *participant, const struct hm_peer *from,
-                     const struct hm_message *message)
+static bool dispatch_message(struct hivemind_participant *participant, const struct hm_peer *from,
+                             const struct hm_message *message)
 {
     struct hivemind_server *server = participant->server;
     switch ((int)message->kind) {
@@ -110,30 +111,30 @@ static bool dispatch(struct hivemind_participant *participant, const struct hm_p
         RAFT(forgotten)
 #undef RAFT
     case HM_MSG_submit:
-    case HM_MSG_part_read:
-    case HM_MSG_part_change:
-        embed_on_question(participant, from, message);
+    case HM_MSG_participant_read:
+    case HM_MSG_participant_change:
+        embed_on_request(participant, from, message);
         return true;
     case HM_MSG_submitted:
-    case HM_MSG_part_untaken:
-        embed_take_answer(participant, from, message);
+    case HM_MSG_participant_refusal:
+        embed_handle_reply(participant, from, message);
         return true;
     default:
         return false;
     }
 }
 
-static bool take_message(struct hivemind_server *server, struct hm_arena *arena,
-                         struct hm_bytes bytes)
+static bool handle_message(struct hivemind_server *server, struct hm_arena *arena,
+                           struct hm_bytes bytes)
 {
     struct hm_message head;
     struct hm_message message;
     struct hm_reader in = hm_reader_of(bytes);
-    if (hm_message_decode(&in, arena, &head) != HM_OK || head.kind != HM_MSG_part_frame ||
+    if (hm_message_decode(&in, arena, &head) != HM_OK || head.kind != HM_MSG_participant_frame ||
         hm_message_decode(&in, arena, &message) != HM_OK || hm_reader_left(&in) != 0) {
         return false;
     }
-    const struct hm_part_frame *frame = &head.part_frame;
+    const struct hm_participant_frame *frame = &head.participant_frame;
     struct hm_peer from = {.id = frame->from, .addr = frame->addr};
     struct hivemind_participant *participant = participant_of(server, frame);
     if (!hm_id_equal(&frame->to, &server->self.id) || hm_id_is_none(&from.id) ||
@@ -143,13 +144,13 @@ static bool take_message(struct hivemind_server *server, struct hm_arena *arena,
     if (!participant) { /* the log may have been closed without the peers knowing */
         return server->logs && hm_logs_is_idle(server->logs, embed_number_of(frame->log.text));
     }
-    return participant->raft && dispatch(participant, &from, &message);
+    return participant->raft && dispatch_message(participant, &from, &message);
 }
 
 void embed_on_frame(struct hivemind_server *server, struct hm_bytes frame)
 {
     HM_LOCAL(hm_arena, arena);
-    if (!take_message(server, &arena, frame)) {
+    if (!handle_message(server, &arena, frame)) {
         server->refused++;
     }
     (void)embed_pump(server);

@@ -188,24 +188,24 @@ void embed_calls_resend(struct hivemind_participant *participant, const struct h
 /* Resends pending requests after a snapshot was installed, because the snapshot may have
  * replaced the entries that would have completed them. */
 void embed_calls_again(struct hivemind_participant *participant);
-/* Handles a `submitted` or `part_untaken` message from the leader, which may be this server
+/* Handles a `submitted` or `participant_refusal` message from the leader, which may be this server
  * itself. */
-void embed_take_answer(struct hivemind_participant *participant, const struct hm_peer *from,
-                       const struct hm_message *answer);
+void embed_handle_reply(struct hivemind_participant *participant, const struct hm_peer *from,
+                        const struct hm_message *answer);
 void embed_calls_removed(struct hivemind_participant *participant);
 /* Calls `done` for every completed call. Returns true if there was any. */
 bool embed_calls_deliver(struct hivemind_participant *participant);
 
 /* ---- leader_requests.c ---- */
-/* Handles a submit, part_read or part_change from any participant, including this one. On HM_OK,
- * a response is sent now or later. On an error, such as HM_NOT_LEADER, HM_BUSY or HM_FULL, the
- * request was not accepted and no response is sent. */
-HM_MUST_USE enum hm_status embed_take_question(struct hivemind_participant *participant,
-                                               const struct hm_peer *from,
-                                               const struct hm_message *question);
-/* Like embed_take_question, but also sends a rejection to the requester. */
-void embed_on_question(struct hivemind_participant *participant, const struct hm_peer *from,
-                       const struct hm_message *question);
+/* Handles a submit, participant_read or participant_change from any participant, including this
+ * one. On HM_OK, a response is sent now or later. On an error, such as HM_NOT_LEADER, HM_BUSY or
+ * HM_FULL, the request was not accepted and no response is sent. */
+HM_MUST_USE enum hm_status embed_handle_request(struct hivemind_participant *participant,
+                                                const struct hm_peer *from,
+                                                const struct hm_message *question);
+/* Like embed_handle_request, but also sends a rejection to the requester. */
+void embed_on_request(struct hivemind_participant *participant, const struct hm_peer *from,
+                      const struct hm_message *question);
 bool embed_changes_pump(struct hivemind_participant *participant);
 void embed_answer(struct hivemind_participant *participant, uint64_t token, enum hm_status status,
                   uint64_t index, struct hm_bytes reason);

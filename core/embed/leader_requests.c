@@ -1,7 +1,7 @@
 /* Handles participants' requests while this server is the leader. */
 #include "core/embed/internal.h"
 
-#define ASKS_MAX (16384u + HIVEMIND_CALLS_MAX) /* remote and local requests */
+#define REQUESTS_MAX (16384u + HIVEMIND_CALLS_MAX) /* remote and local requests */
 
 /* Retry interval for a membership change that cannot start yet, or for promoting a lagging
  * learner. */
@@ -13,7 +13,7 @@ static void send_answer(struct hivemind_participant *participant, const struct h
                         const struct hm_message *answer)
 {
     if (hm_id_equal(&to->id, &participant->server->self.id)) {
-        embed_take_answer(participant, to, answer);
+        embed_handle_reply(participant, to, answer);
     } else {
         embed_send_message(participant, to, answer);
     }
@@ -27,8 +27,8 @@ static void refuse_call(struct hivemind_participant *participant, const struct h
         leader = (struct hm_peer){0};
     }
     send_answer(participant, to,
-                &HM_MSG(part_untaken, .call = call, .status = (uint16_t)status, .leader = leader.id,
-                        .addr = leader.addr));
+                &HM_MSG(participant_refusal, .call = call, .status = (uint16_t)status,
+                        .leader = leader.id, .addr = leader.addr));
 }
 
 void embed_answer(struct hivemind_participant *participant, uint64_t token, enum hm_status status,
@@ -52,15 +52,15 @@ void embed_answer(struct hivemind_participant *participant, uint64_t token, enum
 
 /* ---- requests ---- */
 
-static uint64_t call_of(const struct hm_message *question)
+static uint64_t call_of(const struct hm_message *request)
 {
-    return question->kind == HM_MSG_submit      ? question->submit.call
-           : question->kind == HM_MSG_part_read ? question->part_read.call
-                                                : question->part_change.call;
+    return request->kind == HM_MSG_submit             ? request->submit.call
+           : request->kind == HM_MSG_participant_read ? request->participant_read.call
+                                                      : request->participant_change.call;
 }
 
-static enum hm_status propose(struct hivemind_participant *participant,
-                              const struct hm_submit *submit, uint64_t token)
+static enum hm_status propose_request(struct hivemind_participant *participant,
+                                      const struct hm_submit *submit, uint64_t token)
 {
     if (submit->log != participant->log || submit->seq == 0 || hm_id_is_none(&submit->session)) {
         return HM_BAD_ARGUMENT;
@@ -87,7 +87,7 @@ static bool is_known(const struct hivemind_participant *participant, const struc
 
 /* Queues a membership change. The response for `token` is sent when the change completes. */
 static enum hm_status queue_change(struct hivemind_participant *participant,
-                                   const struct hm_part_change *change, uint64_t token)
+                                   const struct hm_participant_change *change, uint64_t token)
 {
     bool sound = change->what >= EMBED_CHANGE_ADD && change->what <= EMBED_CHANGE_TRANSFER &&
                  !hm_id_is_none(&change->id) &&
@@ -109,25 +109,25 @@ static enum hm_status queue_change(struct hivemind_participant *participant,
     return HM_OK;
 }
 
-enum hm_status embed_take_question(struct hivemind_participant *participant,
-                                   const struct hm_peer *from, const struct hm_message *question)
+enum hm_status embed_handle_request(struct hivemind_participant *participant,
+                                    const struct hm_peer *from, const struct hm_message *request)
 {
-    uint64_t call = call_of(question);
+    uint64_t call = call_of(request);
     enum hm_status status;
-    if (question->kind == HM_MSG_part_change && is_known(participant, from, call)) {
+    if (request->kind == HM_MSG_participant_change && is_known(participant, from, call)) {
         return HM_OK;
     }
-    if (participant->asks.count >= ASKS_MAX) {
+    if (participant->asks.count >= REQUESTS_MAX) {
         return HM_FULL;
     }
     struct hm_call *ask = hm_calls_add(&participant->asks, 0, call, HM_NEVER);
     ask->peer = *from;
-    if (question->kind == HM_MSG_submit) {
-        status = propose(participant, &question->submit, ask->id);
-    } else if (question->kind == HM_MSG_part_read) {
+    if (request->kind == HM_MSG_submit) {
+        status = propose_request(participant, &request->submit, ask->id);
+    } else if (request->kind == HM_MSG_participant_read) {
         status = hm_participant_read(participant->log_end, embed_now(participant->server), ask->id);
     } else {
-        status = queue_change(participant, &question->part_change, ask->id);
+        status = queue_change(participant, &request->participant_change, ask->id);
     }
     if (status != HM_OK) {
         hm_calls_remove(&participant->asks, ask->id);
@@ -135,12 +135,12 @@ enum hm_status embed_take_question(struct hivemind_participant *participant,
     return status;
 }
 
-void embed_on_question(struct hivemind_participant *participant, const struct hm_peer *from,
-                       const struct hm_message *question)
+void embed_on_request(struct hivemind_participant *participant, const struct hm_peer *from,
+                      const struct hm_message *request)
 {
-    enum hm_status status = embed_take_question(participant, from, question);
+    enum hm_status status = embed_handle_request(participant, from, request);
     if (status != HM_OK) {
-        refuse_call(participant, from, call_of(question), status);
+        refuse_call(participant, from, call_of(request), status);
     }
 }
 
@@ -195,7 +195,7 @@ static bool begin_change(struct hivemind_participant *participant)
 }
 
 /* Promotes a learner that has caught up. Returns true if a learner was promoted. */
-static bool promote(struct hivemind_participant *participant)
+static bool promote_learner(struct hivemind_participant *participant)
 {
     size_t count;
     const struct hm_voter *voters = hm_raft_voters(participant->raft, &count);
@@ -238,7 +238,7 @@ bool embed_changes_pump(struct hivemind_participant *participant)
         return any;
     }
     if (participant->change_count == 0) {
-        return promote(participant) || any;
+        return promote_learner(participant) || any;
     }
     participant->changes_at = HM_NEVER;
     return (participant->changes[0].index == 0 && begin_change(participant)) || any;

@@ -39,8 +39,8 @@ struct hivemind_names {
 /* ---- the machine ---- */
 
 /* Puts the owner of the name into the reason, if the state machine's answer has it. */
-static void explain(struct hivemind_names *names, const struct hm_outcome *out,
-                    struct hivemind_result *result)
+static void explain_owner(struct hivemind_names *names, const struct hm_outcome *out,
+                          struct hivemind_result *result)
 {
     struct hm_message message;
     result->status = out->status;
@@ -53,18 +53,19 @@ static void explain(struct hivemind_names *names, const struct hm_outcome *out,
     }
 }
 
-static void apply_entry(void *context, const struct hivemind_entry *told,
+static void apply_entry(void *context, const struct hivemind_entry *reported,
                         struct hivemind_result *result)
 {
     struct hivemind_names *names = context;
-    struct hm_outcome out = {.status = HM_OK, .index = told->index};
-    struct hm_log_entry entry = {
-        .index = told->index, .time_ms = told->time_ms, .request = {told->data, told->size}};
+    struct hm_outcome out = {.status = HM_OK, .index = reported->index};
+    struct hm_log_entry entry = {.index = reported->index,
+                                 .time_ms = reported->time_ms,
+                                 .request = {reported->data, reported->size}};
     names_machine.apply(&names->registry, &entry, &out);
-    explain(names, &out, result);
+    explain_owner(names, &out, result);
 }
 
-static void snapshot(void *context, struct hivemind_writer *writer)
+static void write_snapshot(void *context, struct hivemind_writer *writer)
 {
     struct hivemind_names *names = context;
     HM_LOCAL(hm_buf, state);
@@ -72,7 +73,7 @@ static void snapshot(void *context, struct hivemind_writer *writer)
     hivemind_write(writer, state.data, state.size);
 }
 
-static enum hm_status install(void *context, const void *data, size_t size)
+static enum hm_status install_snapshot(void *context, const void *data, size_t size)
 {
     struct hivemind_names *names = context;
     return names_machine.install(&names->registry, (struct hm_bytes){data, size});
@@ -104,7 +105,7 @@ enum hm_status hivemind_names_open(struct hivemind_server *server,
     struct hivemind_names *names = hm_alloc(1, sizeof *names);
     struct hivemind_log_config log = {
         .name = config->log,
-        .machine = {.apply = apply_entry, .snapshot = snapshot, .install = install},
+        .machine = {.apply = apply_entry, .snapshot = write_snapshot, .install = install_snapshot},
         .context = names,
         .joins = config->joins,
         .snapshot = config->snapshot,
@@ -190,9 +191,9 @@ static enum hm_status check_text(struct hivemind_names *names, const char *what,
 }
 
 /* Sends a request to the registry. `holder`: the owner of the name if the request succeeds. */
-static enum hm_status submit(struct hivemind_names *names, const struct hm_message *request,
-                             const char *name, const char *owner, const char *holder,
-                             hivemind_names_done *done, void *context)
+static enum hm_status submit_request(struct hivemind_names *names, const struct hm_message *request,
+                                     const char *name, const char *owner, const char *holder,
+                                     hivemind_names_done *done, void *context)
 {
     HM_LOCAL(hm_buf, body);
     enum hm_status status = check_text(names, "the name", name);
@@ -218,14 +219,14 @@ enum hm_status hivemind_names_register(struct hivemind_names *names, const char 
                                        const char *owner, hivemind_names_done *done, void *context)
 {
     struct hm_message request = HM_MSG(names_register, bytes_of(name), bytes_of(owner));
-    return submit(names, &request, name, owner, owner, done, context);
+    return submit_request(names, &request, name, owner, owner, done, context);
 }
 
 enum hm_status hivemind_names_release(struct hivemind_names *names, const char *name,
                                       const char *owner, hivemind_names_done *done, void *context)
 {
     struct hm_message request = HM_MSG(names_release, bytes_of(name), bytes_of(owner));
-    return submit(names, &request, name, owner, "", done, context);
+    return submit_request(names, &request, name, owner, "", done, context);
 }
 
 enum hm_status hivemind_names_check(struct hivemind_names *names, const char *name,

@@ -21,7 +21,7 @@ struct hivemind_writer {
 
 /* ---- the machine ---- */
 
-static enum hm_status admit(void *context, const struct hm_log_entry *entry)
+static enum hm_status admit_session(void *context, const struct hm_log_entry *entry)
 {
     struct hivemind_participant *participant = context;
     participant->applied_session = entry->session;
@@ -33,12 +33,12 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
 {
     struct hivemind_participant *participant = context;
     struct hivemind_result result = {.status = HM_OK};
-    struct hivemind_entry told = {.index = entry->index,
-                                  .time_ms = entry->time_ms,
-                                  .data = entry->request.data,
-                                  .size = entry->request.size};
+    struct hivemind_entry reported = {.index = entry->index,
+                                      .time_ms = entry->time_ms,
+                                      .data = entry->request.data,
+                                      .size = entry->request.size};
     participant->in_machine = true;
-    participant->machine.apply(participant->context, &told, &result);
+    participant->machine.apply(participant->context, &reported, &result);
     participant->in_machine = false;
     result.reason[sizeof result.reason - 1] = 0;
     /* HM_NOT_LEADER would make the requester retry elsewhere, so a state machine must not return
@@ -49,7 +49,7 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
 
 /* Answers a request that was applied before. A session remembers the result of its last request
  * only. */
-static void repeat(void *, const struct hm_log_entry *entry, struct hm_outcome *out)
+static void handle_duplicate(void *, const struct hm_log_entry *entry, struct hm_outcome *out)
 {
     const struct hm_session *session = hm_sessions_find(entry->sessions, &entry->session);
     if (session && session->last_seq != entry->seq) {
@@ -59,7 +59,7 @@ static void repeat(void *, const struct hm_log_entry *entry, struct hm_outcome *
     }
 }
 
-static void snapshot(void *context, struct hm_buf *out)
+static void write_snapshot(void *context, struct hm_buf *out)
 {
     struct hivemind_participant *participant = context;
     struct hivemind_writer writer = {out};
@@ -75,7 +75,7 @@ void hivemind_write(struct hivemind_writer *writer, const void *data, size_t siz
     hm_buf_append(writer->out, data, size);
 }
 
-static enum hm_status install(void *context, struct hm_bytes state)
+static enum hm_status install_snapshot(void *context, struct hm_bytes state)
 {
     struct hivemind_participant *participant = context;
     if (!participant->machine.install) {
@@ -89,10 +89,10 @@ static enum hm_status install(void *context, struct hm_bytes state)
 }
 
 const struct hm_machine embed_machine = {.apply = apply_entry,
-                                         .repeat = repeat,
-                                         .admit = admit,
-                                         .snapshot = snapshot,
-                                         .install = install};
+                                         .repeat = handle_duplicate,
+                                         .admit = admit_session,
+                                         .snapshot = write_snapshot,
+                                         .install = install_snapshot};
 
 /* ---- state ---- */
 
@@ -224,7 +224,7 @@ enum hm_status hivemind_snapshot(struct hivemind_participant *participant, const
 
 /* ---- opening and closing ---- */
 
-static enum hm_status take_peers(struct hivemind_server *server, const struct hivemind_peer *peers,
+static enum hm_status copy_peers(struct hivemind_server *server, const struct hivemind_peer *peers,
                                  size_t count, struct hm_peer *known, size_t *known_count)
 {
     size_t end = *known_count;
@@ -261,7 +261,7 @@ enum hm_status hivemind_add_peers(struct hivemind_participant *participant,
                           participant->name.text);
     }
     memcpy(known, participant->peers, sizeof known);
-    enum hm_status status = take_peers(participant->server, peers, count, known, &known_count);
+    enum hm_status status = copy_peers(participant->server, peers, count, known, &known_count);
     if (status == HM_OK) {
         memcpy(participant->peers, known, sizeof known);
         participant->peer_count = known_count;
@@ -336,7 +336,7 @@ enum hm_status hivemind_open(struct hivemind_server *server,
     size_t known_count = 0;
     enum hm_status status = check_config(server, config, &name);
     if (status == HM_OK) {
-        status = take_peers(server, peers, peer_count, known, &known_count);
+        status = copy_peers(server, peers, peer_count, known, &known_count);
     }
     if (status != HM_OK) {
         return status;
@@ -391,7 +391,7 @@ void embed_participant_config(struct hivemind_participant *participant,
 }
 
 /* Starts a log that is not in the data directory, by bootstrapping or joining it. */
-static enum hm_status begin_anew(struct hivemind_participant *participant)
+static enum hm_status start_new_log(struct hivemind_participant *participant)
 {
     struct hivemind_server *server = participant->server;
     hm_ms now = embed_now(server);
@@ -433,7 +433,7 @@ static enum hm_status begin_anew(struct hivemind_participant *participant)
 }
 
 /* Resumes a log that was closed, or that was not open when the server started. */
-static enum hm_status resume(struct hivemind_participant *participant)
+static enum hm_status resume_log(struct hivemind_participant *participant)
 {
     struct hivemind_server *server = participant->server;
     struct hm_participant_config config;
@@ -450,8 +450,8 @@ enum hm_status embed_begin(struct hivemind_participant *participant)
     struct hm_logs *logs = participant->server->logs;
     enum hm_status status = HM_OK;
     if (!hm_logs_find(logs, participant->log)) {
-        status = resume(participant);
-        status = status == HM_NOT_FOUND ? begin_anew(participant) : status;
+        status = resume_log(participant);
+        status = status == HM_NOT_FOUND ? start_new_log(participant) : status;
     }
     if (status == HM_OK) {
         participant->log_end = hm_logs_find(logs, participant->log);
@@ -548,7 +548,7 @@ void embed_participant_free(struct hivemind_participant *participant)
 
 /* ---- effects ---- */
 
-static void applied(struct hivemind_participant *participant, const struct hm_outcome *outcome)
+static void on_applied(struct hivemind_participant *participant, const struct hm_outcome *outcome)
 {
     if (outcome && participant->applied_seq) {
         embed_calls_applied(participant, &participant->applied_session, participant->applied_seq,
@@ -558,8 +558,8 @@ static void applied(struct hivemind_participant *participant, const struct hm_ou
     (void)embed_watches_push(participant);
 }
 
-static void take_notice(struct hivemind_participant *participant,
-                        const struct hm_log_effect *effect)
+static void handle_notice(struct hivemind_participant *participant,
+                          const struct hm_log_effect *effect)
 {
     participant->changed = true;
     switch (effect->notice) {
@@ -601,7 +601,7 @@ static void do_effect(struct hivemind_server *server, const struct hm_log_effect
         embed_send(participant, &effect->peer, effect->message);
         break;
     case HM_LOG_APPLIED:
-        applied(participant, effect->outcome);
+        on_applied(participant, effect->outcome);
         break;
     case HM_LOG_INSTALLED:
         participant->changed = true;
@@ -614,7 +614,7 @@ static void do_effect(struct hivemind_server *server, const struct hm_log_effect
                      hm_bytes_of_text(effect->outcome->reason));
         break;
     case HM_LOG_NOTICE:
-        take_notice(participant, effect);
+        handle_notice(participant, effect);
         break;
     case HM_LOG_BROKEN:
         participant->broken = true;
@@ -625,7 +625,7 @@ static void do_effect(struct hivemind_server *server, const struct hm_log_effect
     }
 }
 
-static bool tell_program(struct hivemind_participant *participant)
+static bool notify_application(struct hivemind_participant *participant)
 {
     bool any = embed_calls_deliver(participant);
     if (embed_watches_push(participant)) {
@@ -656,7 +656,7 @@ bool embed_pump(struct hivemind_server *server)
         for (size_t i = 0; i < server->participant_count; i++) {
             again |= embed_changes_pump(server->participants[i]);
             again |= embed_calls_pump(server->participants[i]);
-            again |= tell_program(server->participants[i]);
+            again |= notify_application(server->participants[i]);
         }
         any |= again;
     }

@@ -94,7 +94,7 @@ static enum hm_status open_tcp(struct hivemind_server *server, struct hm_buf *er
     if (config->key) {
         memcpy(server->key.bytes, config->key, sizeof server->key.bytes);
     } else if (config->key_file) {
-        status = hm_keyfile_read(config->key_file, &server->key, error);
+        status = hm_key_file_read(config->key_file, &server->key, error);
         if (status == HM_OK) {
             hm_buf_clear(error); /* only a warning */
         }
@@ -116,7 +116,7 @@ static enum hm_status open_tcp(struct hivemind_server *server, struct hm_buf *er
 /* ---- opening and closing ---- */
 
 /* Parses the server's own address like hm_addr_parse, but accepts port 0. */
-static bool parse_own(const char *text, struct hm_addr *out)
+static bool parse_local_addr(const char *text, struct hm_addr *out)
 {
     char free_port[HM_ADDR_TEXT_BYTES];
     size_t size = text ? strlen(text) : 0;
@@ -139,7 +139,7 @@ static enum hm_status read_config(struct hivemind_server *server, struct hm_buf 
         hm_buf_append_text(error, "the server ID must not be zero");
         return HM_BAD_ARGUMENT;
     }
-    if (!parse_own(config->address, &server->self.addr)) {
+    if (!parse_local_addr(config->address, &server->self.addr)) {
         hm_buf_printf(error, "invalid address, expected IP:PORT: %s",
                       config->address ? config->address : "(null)");
         return HM_BAD_ARGUMENT;
@@ -158,7 +158,7 @@ static enum hm_status read_config(struct hivemind_server *server, struct hm_buf 
     return HM_OK;
 }
 
-static enum hm_status open_parts(struct hivemind_server *server, struct hm_buf *error)
+static enum hm_status open_components(struct hivemind_server *server, struct hm_buf *error)
 {
     const struct hivemind_server_config *config = &server->config;
     enum hm_status status = HM_OK;
@@ -179,7 +179,7 @@ static enum hm_status open_parts(struct hivemind_server *server, struct hm_buf *
     return status;
 }
 
-static void free_parts(struct hivemind_server *server)
+static void free_components(struct hivemind_server *server)
 {
     hm_disk_free(server->disk);
     hm_transport_free(server->tcp);
@@ -214,7 +214,7 @@ enum hm_status hivemind_server_new(const struct hivemind_server_config *config,
     }
     status = read_config(server, &text);
     if (status == HM_OK) {
-        status = open_parts(server, &text);
+        status = open_components(server, &text);
     }
     /* The application owns the strings and the key, so do not keep the pointers. */
     server->config.address = server->config.directory = server->config.key_file = NULL;
@@ -225,7 +225,7 @@ enum hm_status hivemind_server_new(const struct hivemind_server_config *config,
         *out = server;
     } else {
         snprintf(error, error_size, "%s", hm_buf_text(&text));
-        free_parts(server);
+        free_components(server);
     }
     return status;
 }
@@ -238,7 +238,7 @@ enum hm_status hivemind_server_free(struct hivemind_server *server)
     if (server->stepping) {
         return embed_fail(server, HM_BUSY, "cannot free the server from within a step");
     }
-    free_parts(server);
+    free_components(server);
     return HM_OK;
 }
 
@@ -253,7 +253,7 @@ static bool use_log(void *context, uint32_t log, struct hm_participant_config *o
     return participant != NULL;
 }
 
-static enum hm_status recover(struct hivemind_server *server)
+static enum hm_status recover_logs(struct hivemind_server *server)
 {
     struct hm_disk_file *files = NULL;
     size_t count = 0;
@@ -292,7 +292,7 @@ enum hm_status hivemind_start(struct hivemind_server *server)
                                                         .resumes = true,
                                                         .source = server->source});
     hm_logs_set_wall(server->logs, embed_now(server), embed_wall_ms(server));
-    enum hm_status status = recover(server);
+    enum hm_status status = recover_logs(server);
     for (size_t i = 0; status == HM_OK && i < server->participant_count; i++) {
         status = embed_begin(server->participants[i]);
     }

@@ -21,6 +21,6 @@ struct hm_datagram_batches {
 };
 
 /* Adds the message of a SEND effect. Stream messages are posted immediately, without batching. */
-void hm_datagram_batches_add(struct hm_datagram_batches *parcels, const struct hm_effect *effect);
+void hm_datagram_batches_add(struct hm_datagram_batches *batches, const struct hm_effect *effect);
 /* Posts the remaining batches and frees the memory. */
-void hm_datagram_batches_close(struct hm_datagram_batches *parcels);
+void hm_datagram_batches_close(struct hm_datagram_batches *batches);

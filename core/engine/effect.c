@@ -21,7 +21,7 @@ static void add_effect(struct hm_outbox *outbox, const struct hm_effect *effect,
     outbox->count++;
 }
 
-static void begin_anew(struct hm_outbox *outbox)
+static void reset_outbox(struct hm_outbox *outbox)
 {
     if (outbox->first == outbox->count) {
         outbox->first = outbox->count = 0;
@@ -31,7 +31,7 @@ static void begin_anew(struct hm_outbox *outbox)
 
 void hm_outbox_lend(struct hm_outbox *outbox, const struct hm_effect *effect)
 {
-    begin_anew(outbox);
+    reset_outbox(outbox);
     add_effect(outbox, effect, outbox->bytes.size, effect->message.size);
     outbox->effects[outbox->count - 1].message = effect->message;
 }
@@ -39,7 +39,7 @@ void hm_outbox_lend(struct hm_outbox *outbox, const struct hm_effect *effect)
 void hm_outbox_push(struct hm_outbox *outbox, const struct hm_effect *effect,
                     const struct hm_message *message)
 {
-    begin_anew(outbox);
+    reset_outbox(outbox);
     size_t start = outbox->bytes.size;
     if (message) {
         hm_message_encode(&outbox->bytes, message);

@@ -9,7 +9,7 @@
  * failures. Timeline of a single failure:
  *
  *        0 ms  the first suspicion reaches the leader, which asks all 8 observers to probe
- *      400     WORD_MS: observers that have not confirmed the probe are investigated
+ *      400     CONFIRM_MS: observers that have not confirmed the probe are investigated
  *    ~1000     the sixth observer reports the member as gone, which decides the inquiry
  *     1200     ANSWER_MS: observers that have not responded are replaced
  *     4800     the inquiry closes after ROUNDS_MAX rounds without a report
@@ -21,8 +21,8 @@
 #define OBSERVERS_FULL   8u    /* K */
 #define OBSERVERS_NEEDED 6u    /* H, where there are K observers or more */
 #define LOW_WATERMARK    3u    /* L */
-#define WORD_MS          400u  /* time for an observer to confirm that it is probing */
-#define FOUND_MS         200u  /* time for an observer to find a live node alive */
+#define CONFIRM_MS       400u  /* time for an observer to confirm that it is probing */
+#define PROBE_RESULT_MS  200u  /* time for an observer to find a live node alive */
 #define ANSWER_MS        1200u /* time after which an observer is unresponsive */
 #define VOICE_MS         5000u /* validity of a response; reports repeat every second */
 #define VOICES_MAX       32u   /* observers of an inquiry */
@@ -31,14 +31,14 @@
 #define APART_MS         100u  /* between two batches */
 #define UNSETTLED_MS     4000u /* maximum wait of a disputed decision for others */
 #define UNSETTLED_ROUNDS 8u    /* rounds during which a disputed inquiry is awaited */
-#define TELL_AGAIN_MS    1000u
+#define REPORT_AGAIN_MS  1000u
 #define LOOK_MS          50u /* between two ticks */
 /* Maximum suspicions relayed per inquiry. More would not shorten the observers' timeouts. */
 #define RELAYED_MAX 4u
 
 /* What an observer has answered about the target. */
 enum {
-    ASKED,   /* no response yet */
+    QUERIED, /* no response yet */
     LOOKING, /* the observer is probing the target */
     ALIVE,
     GONE,
@@ -163,9 +163,9 @@ static struct hm_failure_decision_voice *make_room(struct hm_failure_decision_in
     return HM_FIND(inquiry->voices, inquiry->voice_count, voice, voice->says == SILENT);
 }
 
-static void ask_observer(struct hm_failure_decision *decision, hm_ms now,
-                         struct hm_failure_decision_inquiry *inquiry, const struct hm_peer *peer,
-                         const struct hm_id *by)
+static void query_observer(struct hm_failure_decision *decision, hm_ms now,
+                           struct hm_failure_decision_inquiry *inquiry, const struct hm_peer *peer,
+                           const struct hm_id *by)
 {
     bool spoke = hm_id_equal(&peer->id, by);
     if (voice_of(inquiry, &peer->id) || hm_id_equal(&peer->id, &inquiry->target.id)) {
@@ -174,7 +174,7 @@ static void ask_observer(struct hm_failure_decision *decision, hm_ms now,
     struct hm_failure_decision_voice *voice = make_room(inquiry);
     if (voice) {
         *voice = (struct hm_failure_decision_voice){
-            .peer = *peer, .says = spoke ? LOOKING : ASKED, .at = now};
+            .peer = *peer, .says = spoke ? LOOKING : QUERIED, .at = now};
         const struct hm_failure_decision_config *config = &decision->config;
         voice->has_family =
             config->family && config->family(config->context, &peer->id, &voice->family);
@@ -206,7 +206,7 @@ static bool may_answer(void *context, const struct hm_id *id)
     const struct search *search = context;
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(search->decision, id);
     return is_live(search->decision, id) &&
-           (!inquiry || search->now < inquiry->opened_at + FOUND_MS ||
+           (!inquiry || search->now < inquiry->opened_at + PROBE_RESULT_MS ||
             count_voices(inquiry, ALIVE) > 0);
 }
 
@@ -220,31 +220,31 @@ static size_t count_witnesses(const struct hm_failure_decision_inquiry *inquiry,
                               struct search *search)
 {
     return HM_SUM(inquiry->voices, inquiry->voice_count, voice,
-                  voice->says == ASKED ? may_answer(search, &voice->peer.id)
-                                       : voice->says != SILENT);
+                  voice->says == QUERIED ? may_answer(search, &voice->peer.id)
+                                         : voice->says != SILENT);
 }
 
-static void ask_observers(struct hm_failure_decision *decision, hm_ms now,
-                          struct hm_failure_decision_inquiry *inquiry, const struct hm_id *by)
+static void query_observers(struct hm_failure_decision *decision, hm_ms now,
+                            struct hm_failure_decision_inquiry *inquiry, const struct hm_id *by)
 {
     struct hm_peer peers[VOICES_MAX];
     struct search search = {decision, now};
     const struct hm_failure_decision_config *config = &decision->config;
-    inquiry->next_at = now + WORD_MS;
+    inquiry->next_at = now + CONFIRM_MS;
     decision->tick_at = hm_min(decision->tick_at, inquiry->next_at);
     bool is_full = count_witnesses(inquiry, &search) >= OBSERVERS_FULL;
     size_t count = is_full ? 0
                            : config->observers(config->context, &inquiry->target.id, may_answer,
                                                &search, peers, VOICES_MAX);
     for (size_t i = 0; i < count; i++) {
-        ask_observer(decision, now, inquiry, &peers[i], by);
+        query_observer(decision, now, inquiry, &peers[i], by);
     }
     if ((!is_full && (count < LOW_WATERMARK || inquiry->rounds > 0)) ||
         is_one_family(inquiry, true)) {
         inquiry->controls = true;
         count = config->controls(config->context, peers, VOICES_MAX);
         for (size_t i = 0; i < count; i++) {
-            ask_observer(decision, now, inquiry, &peers[i], by);
+            query_observer(decision, now, inquiry, &peers[i], by);
         }
     }
 }
@@ -267,7 +267,7 @@ static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decisi
                                                     .doubted = !hm_id_is_none(by),
                                                     .opened_at = now,
                                                     .round_at = now + ANSWER_MS};
-    ask_observers(decision, now, inquiry, by);
+    query_observers(decision, now, inquiry, by);
     return inquiry;
 }
 
@@ -295,19 +295,19 @@ static bool is_gone(struct hm_failure_decision *decision,
 {
     size_t d = 0;
     size_t gone = 0;
-    size_t asked = 0; /* observers that were asked, and are still members */
+    size_t requested = 0; /* observers that were asked, and are still members */
     HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
         struct hm_peer known;
-        asked += decision->config.member(decision->config.context, &voice->peer.id, &known);
+        requested += decision->config.member(decision->config.context, &voice->peer.id, &known);
         if (voice->says == SILENT || !counts_as_observer(decision, &voice->peer.id) ||
-            (voice->says == ASKED && is_doubted(decision, &voice->peer.id))) {
+            (voice->says == QUERIED && is_doubted(decision, &voice->peer.id))) {
             continue;
         }
         d++;
         gone += voice->says == GONE;
     }
     /* Where many were asked and few answer, those few must still be more than two. */
-    size_t least = asked < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
+    size_t least = requested < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
     bool enough = d >= LOW_WATERMARK || inquiry->controls;
     return enough && !is_one_family(inquiry, false) && gone >= least &&
            gone >= (d < OBSERVERS_FULL ? d / 2 + 1 : OBSERVERS_NEEDED);
@@ -319,8 +319,8 @@ static hm_ms *batch_time_of(struct hm_failure_decision *decision,
     return inquiry->disputed ? &decision->settled_at : &decision->decided_at;
 }
 
-static void decide(struct hm_failure_decision *decision, hm_ms now,
-                   struct hm_failure_decision_inquiry *inquiry)
+static void decide_inquiry(struct hm_failure_decision *decision, hm_ms now,
+                           struct hm_failure_decision_inquiry *inquiry)
 {
     bool gone = is_gone(decision, inquiry);
     hm_ms *since = batch_time_of(decision, inquiry);
@@ -346,8 +346,8 @@ static bool may_report(struct hm_failure_decision *decision, const struct hm_id 
     return HM_FIND(peers, count, peer, hm_id_equal(&peer->id, from)) != NULL;
 }
 
-static void take_suspect(struct hm_failure_decision *decision, hm_ms now,
-                         const struct hm_peer *from, const struct hm_suspect *suspect)
+static void handle_suspect(struct hm_failure_decision *decision, hm_ms now,
+                           const struct hm_peer *from, const struct hm_suspect *suspect)
 {
     struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, &suspect->target);
     if (!inquiry) {
@@ -375,8 +375,8 @@ static void take_suspect(struct hm_failure_decision *decision, hm_ms now,
     }
 }
 
-static void take_report(struct hm_failure_decision *decision, hm_ms now, const struct hm_peer *from,
-                        const struct hm_report *report)
+static void handle_report(struct hm_failure_decision *decision, hm_ms now,
+                          const struct hm_peer *from, const struct hm_report *report)
 {
     struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, &report->target);
     if (!inquiry && report->gone) {
@@ -386,7 +386,7 @@ static void take_report(struct hm_failure_decision *decision, hm_ms now, const s
         return;
     }
     /* A substitute may have taken this observer's slot. */
-    ask_observer(decision, now, inquiry, from, &from->id);
+    query_observer(decision, now, inquiry, from, &from->id);
     struct hm_failure_decision_voice *voice = voice_of(inquiry, &from->id);
     if (!voice) {
         return;
@@ -398,8 +398,8 @@ static void take_report(struct hm_failure_decision *decision, hm_ms now, const s
     }
     inquiry->doubted = inquiry->doubted || report->gone;
     inquiry->disputed = inquiry->disputed || !report->gone;
-    decide(decision, now, inquiry);
-    if (count_voices(inquiry, GONE) + count_voices(inquiry, ASKED) +
+    decide_inquiry(decision, now, inquiry);
+    if (count_voices(inquiry, GONE) + count_voices(inquiry, QUERIED) +
             count_voices(inquiry, LOOKING) ==
         0) {
         close_inquiry(decision, inquiry);
@@ -433,9 +433,9 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
         return;
     }
     if (message->kind == HM_MSG_suspect) {
-        take_suspect(decision, now, &known, &message->suspect);
+        handle_suspect(decision, now, &known, &message->suspect);
     } else if (message->kind == HM_MSG_report) {
-        take_report(decision, now, &known, &message->report);
+        handle_report(decision, now, &known, &message->report);
     }
     check_inquiries(decision, now);
 }
@@ -444,17 +444,17 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
 
 /* Queries an observer again whose old ALIVE response conflicts with newer reports. The observer
  * may have stopped monitoring the target, which it does not announce. */
-static void ask_again(struct hm_failure_decision *decision, hm_ms now,
-                      struct hm_failure_decision_inquiry *inquiry,
-                      struct hm_failure_decision_voice *voice)
+static void requery_observer(struct hm_failure_decision *decision, hm_ms now,
+                             struct hm_failure_decision_inquiry *inquiry,
+                             struct hm_failure_decision_voice *voice)
 {
     struct hm_id none = {{0}};
-    voice->says = ASKED;
+    voice->says = QUERIED;
     voice->at = now;
     send_suspect(decision, &voice->peer, inquiry, &none, false);
 }
 
-/* Opens inquiries about unresponsive observers: after WORD_MS if the target was suspected, and
+/* Opens inquiries about unresponsive observers: after CONFIRM_MS if the target was suspected, and
  * after ANSWER_MS in any case. An observer sends nothing when its suspicion clears, so it is not
  * considered unresponsive once another observer has found the target alive. */
 static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_t at)
@@ -467,17 +467,17 @@ static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_
     for (uint8_t i = 0; i < count; i++) {
         struct hm_failure_decision_voice *voice = &decision->inquiries[at].voices[i];
         if (disputed && voice->says == ALIVE && now >= voice->at + VOICE_MS) {
-            ask_again(decision, now, &decision->inquiries[at], voice);
+            requery_observer(decision, now, &decision->inquiries[at], voice);
             continue;
         }
         hm_ms limit = voice->says == GONE ? VOICE_MS : ANSWER_MS;
         bool silent = voice->says != ALIVE && now >= voice->at + limit;
-        bool wordless = doubted && voice->says == ASKED && now >= voice->at + WORD_MS;
+        bool wordless = doubted && voice->says == QUERIED && now >= voice->at + CONFIRM_MS;
         bool satisfied = found && voice->says == LOOKING;
         if (voice->says == SILENT || satisfied || (!silent && !wordless)) {
             continue;
         }
-        voice->says = silent ? SILENT : ASKED;
+        voice->says = silent ? SILENT : QUERIED;
         struct hm_id id = voice->peer.id;
         if (!find_inquiry(decision, &id)) {
             open_inquiry(decision, now, &id, 0, &none); /* may reallocate `inquiries` */
@@ -494,8 +494,8 @@ static void review_inquiry(struct hm_failure_decision *decision, hm_ms now, size
         inquiry->round_at = now + ANSWER_MS;
         inquiry->rounds = (uint8_t)(inquiry->rounds < UINT8_MAX ? inquiry->rounds + 1 : UINT8_MAX);
     }
-    ask_observers(decision, now, inquiry, &none);
-    decide(decision, now, inquiry);
+    query_observers(decision, now, inquiry, &none);
+    decide_inquiry(decision, now, inquiry);
     bool found = inquiry->rounds > 0 && count_voices(inquiry, ALIVE) > 0;
     if (count_voices(inquiry, GONE) == 0 && (found || inquiry->rounds >= ROUNDS_MAX)) {
         close_inquiry(decision, inquiry);
@@ -548,7 +548,7 @@ static bool awaits_more(const struct hm_failure_decision *decision)
     bool maybe_more = false;
     for (size_t i = 0; i < decision->count && untold < decision->config.gone_max; i++) {
         const struct hm_failure_decision_inquiry *inquiry = &decision->inquiries[i];
-        untold += inquiry->decided && !inquiry->told_until;
+        untold += inquiry->decided && !inquiry->reported_until;
         more = more || is_between_watermarks(inquiry);
         maybe_more = maybe_more || is_new_doubt(inquiry);
     }
@@ -575,7 +575,7 @@ static bool may_be_isolated(const struct hm_failure_decision *decision)
         has_undecided = has_undecided || !inquiry->decided;
         HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
             bool is_own = hm_id_equal(&voice->peer.id, &decision->config.self);
-            bool has_responded = voice->says != ASKED && voice->says != SILENT;
+            bool has_responded = voice->says != QUERIED && voice->says != SILENT;
             if (voice->says == ALIVE || (has_responded && !is_own)) {
                 return false;
             }
@@ -587,7 +587,7 @@ static bool may_be_isolated(const struct hm_failure_decision *decision)
 /* Returns when the next batch of decisions is due. */
 static hm_ms removal_due(const struct hm_failure_decision *decision)
 {
-    hm_ms apart = decision->told_at ? decision->told_at + APART_MS : 0;
+    hm_ms apart = decision->reported_at ? decision->reported_at + APART_MS : 0;
     hm_ms at = HM_NEVER;
     if (decision->decided_at != HM_NEVER) {
         hm_ms wait_ms = may_be_isolated(decision) ? UNSETTLED_MS
@@ -618,11 +618,11 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
         if (!inquiry->decided) {
             continue;
         }
-        if (now >= inquiry->told_until && count < most) {
-            inquiry->told_until = now + TELL_AGAIN_MS;
+        if (now >= inquiry->reported_until && count < most) {
+            inquiry->reported_until = now + REPORT_AGAIN_MS;
             out[count++].id = inquiry->target.id;
         }
-        hm_ms again = inquiry->told_until;
+        hm_ms again = inquiry->reported_until;
         if (again <= now) {
             again = inquiry->disputed ? settled : decided; /* `out` is full */
         }
@@ -630,13 +630,13 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
         *since = hm_min(again, *since);
     }
     /* The batch after a full batch is not delayed. */
-    decision->told_at = count && count < most ? now : decision->told_at;
+    decision->reported_at = count && count < most ? now : decision->reported_at;
     check_inquiries(decision, now);
     return count;
 }
 
 hm_ms hm_failure_decision_deadline(const struct hm_failure_decision *decision)
 {
-    hm_ms told = removal_due(decision);
-    return hm_min(told, decision->tick_at);
+    hm_ms reported = removal_due(decision);
+    return hm_min(reported, decision->tick_at);
 }

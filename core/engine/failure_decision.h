@@ -57,9 +57,9 @@ struct hm_failure_decision_inquiry {
     bool disputed;   /* an observer found the target alive */
     bool decided;    /* enough observers report the target as gone */
     hm_ms opened_at;
-    hm_ms next_at;    /* next review */
-    hm_ms round_at;   /* end of the current round */
-    hm_ms told_until; /* the target is not returned again before this time */
+    hm_ms next_at;        /* next review */
+    hm_ms round_at;       /* end of the current round */
+    hm_ms reported_until; /* the target is not returned again before this time */
 };
 
 struct hm_failure_decision {
@@ -69,9 +69,9 @@ struct hm_failure_decision {
     size_t count;
     struct hm_index by_id; /* hash of the target's id -> index in `inquiries` */
     hm_ms tick_at;
-    hm_ms decided_at; /* time of the oldest decision not yet returned, or HM_NEVER */
-    hm_ms settled_at; /* like `decided_at`, for disputed inquiries */
-    hm_ms told_at;    /* when hm_failure_decision_gone last returned a member */
+    hm_ms decided_at;  /* time of the oldest decision not yet returned, or HM_NEVER */
+    hm_ms settled_at;  /* like `decided_at`, for disputed inquiries */
+    hm_ms reported_at; /* when hm_failure_decision_gone last returned a member */
 };
 
 void hm_failure_decision_init(struct hm_failure_decision *decision,

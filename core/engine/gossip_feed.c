@@ -11,10 +11,10 @@
 #define RANGE_BYTES_MAX  (256u << 10) /* per range, unless a single event is larger */
 #define PULL_TIMEOUT_MS  300u
 /* Delay before a pull, because the event may be in flight or reordered. */
-#define PULL_PATIENCE_MS 10u
-#define TELL_MS          20u /* delay before a feed_news, to let a push arrive first */
+#define PULL_DELAY_MS 10u
+#define ANNOUNCE_MS   20u /* delay before a feed_news, to let a push arrive first */
 /* A feed_news due within this time is sent early, to save a wake-up. */
-#define TELL_EARLY_MS     10u
+#define ANNOUNCE_EARLY_MS 10u
 #define RING_FIRST        8u  /* events held before the ring grows */
 #define FORWARD_RANGE_MAX 16u /* events; neighbours must pull longer ranges */
 
@@ -23,7 +23,7 @@
 void hm_feed_init(struct hm_feed *feed, const struct hm_feed_config *config, uint64_t seed)
 {
     *feed = (struct hm_feed){
-        .config = *config, .pull_at = HM_NEVER, .pull_until = HM_NEVER, .tell_at = HM_NEVER};
+        .config = *config, .pull_at = HM_NEVER, .pull_until = HM_NEVER, .announce_at = HM_NEVER};
     feed->config.ring_events = config->ring_events ? config->ring_events : 4096;
     feed->config.ring_bytes = config->ring_bytes ? config->ring_bytes : 4u << 20;
     feed->links = hm_alloc(1, sizeof *feed->links);
@@ -71,7 +71,7 @@ static void forget_tries(struct hm_feed *feed)
     }
 }
 
-void hm_feed_start(struct hm_feed *feed, struct hm_place place)
+void hm_feed_start(struct hm_feed *feed, struct hm_feed_position place)
 {
     drop_all(feed);
     hm_outbox_drop(&feed->outbox, HM_EFFECT_APPLY); /* they precede the new position */
@@ -85,7 +85,7 @@ void hm_feed_start(struct hm_feed *feed, struct hm_place place)
     feed->history = (struct hm_id){0};
     feed->pull_at = 0; /* neighbours may already be known to have later events */
     feed->pull_until = HM_NEVER;
-    feed->tell_at = HM_NEVER;
+    feed->announce_at = HM_NEVER;
     forget_tries(feed);
 }
 
@@ -96,23 +96,24 @@ void hm_feed_set_history(struct hm_feed *feed, const struct hm_id *history)
 
 /* ---- positions ---- */
 
-bool hm_feed_is_ahead(struct hm_place a, struct hm_place b)
+bool hm_feed_is_ahead(struct hm_feed_position a, struct hm_feed_position b)
 {
     return a.epoch != b.epoch ? a.epoch > b.epoch : a.position > b.position;
 }
 
-static void raise_link_place(struct hm_feed_link *link, struct hm_place place)
+static void raise_link_position(struct hm_feed_link *link, struct hm_feed_position place)
 {
     if (hm_feed_is_ahead(place, link->place)) {
         link->place = place;
     }
 }
 
-static struct hm_place place_of(const struct hm_feed *feed, const struct hm_event *event)
+static struct hm_feed_position event_position(const struct hm_feed *feed,
+                                              const struct hm_event *event)
 {
     bool members = feed->config.feed == 0;
-    return (struct hm_place){event->epoch,
-                             members ? event->members_position : event->state_position};
+    return (struct hm_feed_position){event->epoch,
+                                     members ? event->members_position : event->state_position};
 }
 
 static void give_up(struct hm_feed *feed)
@@ -125,7 +126,7 @@ static void give_up(struct hm_feed *feed)
 
 /* Returns true, and notifies HM_FEED_BEHIND, if a resync is cheaper than pulling the missing
  * events. */
-static bool is_too_far_behind(struct hm_feed *feed, struct hm_place place)
+static bool is_too_far_behind(struct hm_feed *feed, struct hm_feed_position place)
 {
     bool far = feed->config.leap && place.position > feed->place.position + feed->config.leap;
     if (far) {
@@ -149,7 +150,7 @@ epoch_raised_by(struct hm_feed *feed, const struct hm_event *event, struct hm_me
 /* Returns true if the event at the next position continues this node's history. A new epoch is
  * entered only through its epoch_raised event, and only from the history that the event
  * specifies. */
-static bool follows(struct hm_feed *feed, const struct hm_event *event)
+static bool continues_history(struct hm_feed *feed, const struct hm_event *event)
 {
     struct hm_message body;
     if (event->epoch == feed->place.epoch || feed->place.position == 0) {
@@ -163,15 +164,15 @@ static bool follows(struct hm_feed *feed, const struct hm_event *event)
 static bool is_accepted(const struct hm_feed *feed, const struct hm_event *event)
 {
     const struct hm_feed_config *config = &feed->config;
-    return !config->accepts ||
-           config->accepts(config->context, config->feed, event, place_of(feed, event).position);
+    return !config->accepts || config->accepts(config->context, config->feed, event,
+                                               event_position(feed, event).position);
 }
 
 /* Returns true if the event at the next position may be delivered. An authentic event from a
  * different history triggers HM_FEED_BEHIND. */
-static bool may_take(struct hm_feed *feed, const struct hm_event *event)
+static bool may_deliver(struct hm_feed *feed, const struct hm_event *event)
 {
-    if (follows(feed, event)) {
+    if (continues_history(feed, event)) {
         return is_accepted(feed, event);
     }
     if (!feed->gave_up && is_accepted(feed, event)) {
@@ -251,7 +252,7 @@ static void check_feed(const struct hm_feed *feed, hm_ms now)
     hm_feed_check_links(feed);
 }
 
-static struct hm_bytes encode(struct hm_feed *feed, const struct hm_event *event)
+static struct hm_bytes encode_event(struct hm_feed *feed, const struct hm_event *event)
 {
     struct hm_message message = HM_MSG(feed_event, .feed = feed->config.feed, .event = *event);
     hm_buf_clear(&feed->scratch);
@@ -259,15 +260,15 @@ static struct hm_bytes encode(struct hm_feed *feed, const struct hm_event *event
     return hm_buf_view(&feed->scratch);
 }
 
-static const struct hm_event *decode(struct hm_feed *feed, struct hm_bytes bytes,
-                                     struct hm_message *message)
+static const struct hm_event *decode_event(struct hm_feed *feed, struct hm_bytes bytes,
+                                           struct hm_message *message)
 {
     enum hm_status status = hm_message_decode_only(bytes, HM_MSG_feed_event, &feed->arena, message);
     HM_ASSERT(status == HM_OK);
     return &message->feed_event.event;
 }
 
-static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_place place,
+static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_feed_position place,
                           struct hm_bytes bytes, const struct hm_id *except)
 {
     HM_EACH(feed->links, feed->count, link) {
@@ -279,8 +280,8 @@ static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_place place
             struct hm_effect effect = {
                 .kind = HM_EFFECT_SEND, .peer = {.id = link->id}, .message = bytes};
             hm_outbox_push(&feed->outbox, &effect, NULL);
-        } else if (link->ours == HM_FEED_TELLS && feed->tell_at == HM_NEVER) {
-            feed->tell_at = now + TELL_MS;
+        } else if (link->ours == HM_FEED_ANNOUNCES && feed->announce_at == HM_NEVER) {
+            feed->announce_at = now + ANNOUNCE_MS;
         }
     }
 }
@@ -297,12 +298,12 @@ static void drop_early(struct hm_feed *feed, uint64_t position)
 
 /* Delivers and retains the next event. If `forward`, pushes it to the neighbours except
  * `except`. */
-static void take_next(struct hm_feed *feed, hm_ms now, const struct hm_event *event,
-                      const struct hm_id *except, bool forward)
+static void deliver_next(struct hm_feed *feed, hm_ms now, const struct hm_event *event,
+                         const struct hm_id *except, bool forward)
 {
-    struct hm_place place = place_of(feed, event);
+    struct hm_feed_position place = event_position(feed, event);
     HM_ASSERT(place.position == feed->place.position + 1);
-    struct hm_bytes bytes = encode(feed, event);
+    struct hm_bytes bytes = encode_event(feed, event);
     make_room(feed, place.position);
     *held_at(feed, place.position) =
         (struct hm_feed_held){place.epoch, place.position, hm_bytes_copy(bytes)};
@@ -329,14 +330,14 @@ static void take_next(struct hm_feed *feed, hm_ms now, const struct hm_event *ev
 
 void hm_feed_publish(struct hm_feed *feed, hm_ms now, const struct hm_event *event)
 {
-    uint64_t position = place_of(feed, event).position;
+    uint64_t position = event_position(feed, event).position;
     HM_ASSERT(feed->config.source && feed->started);
     hm_arena_clear(&feed->arena);
     if (position > feed->place.position + 1) { /* Raft installed a snapshot */
-        hm_feed_start(feed, (struct hm_place){event->epoch, position - 1});
+        hm_feed_start(feed, (struct hm_feed_position){event->epoch, position - 1});
     }
     if (position > feed->place.position) {
-        take_next(feed, now, event, NULL, true);
+        deliver_next(feed, now, event, NULL, true);
     }
     check_feed(feed, now);
 }
@@ -426,9 +427,9 @@ static bool pull_is_answered(struct hm_feed *feed, const struct hm_peer *by)
 static void send_news(struct hm_feed *feed, bool all)
 {
     struct hm_message message = HM_MSG(feed_news, .feed = feed->config.feed, .place = feed->place);
-    feed->tell_at = HM_NEVER;
+    feed->announce_at = HM_NEVER;
     HM_EACH(feed->links, feed->count, link) {
-        bool wants = link->ours == HM_FEED_TELLS || (all && link->ours == HM_FEED_PUSHES);
+        bool wants = link->ours == HM_FEED_ANNOUNCES || (all && link->ours == HM_FEED_PUSHES);
         if (wants && hm_feed_is_ahead(feed->place, link->place)) {
             struct hm_peer peer = hm_feed_peer_of(feed, link);
             hm_outbox_send(&feed->outbox, &peer, &message);
@@ -438,7 +439,7 @@ static void send_news(struct hm_feed *feed, bool all)
 
 void hm_feed_tick(struct hm_feed *feed, hm_ms now)
 {
-    if (now >= feed->tell_at) {
+    if (now >= feed->announce_at) {
         send_news(feed, false);
     }
     if (now >= feed->pull_until) {
@@ -461,11 +462,11 @@ hm_ms hm_feed_deadline(const struct hm_feed *feed)
         return HM_NEVER;
     }
     hm_ms pull_at = feed->pull_until != HM_NEVER ? feed->pull_until : feed->pull_at;
-    return hm_min(pull_at, feed->tell_at);
+    return hm_min(pull_at, feed->announce_at);
 }
 
-void hm_feed_peer_place(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
-                        struct hm_place place)
+void hm_feed_note_peer_position(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
+                                struct hm_feed_position place)
 {
     if (place.position == 0) {
         return; /* that node does not have the feed */
@@ -475,19 +476,19 @@ void hm_feed_peer_place(struct hm_feed *feed, hm_ms now, const struct hm_peer *f
         return;
     }
     link = link ? link : hm_feed_link_for(feed, from);
-    raise_link_place(link, place);
+    raise_link_position(link, place);
     if (feed->started && is_too_far_behind(feed, place)) {
         return;
     }
     if (hm_feed_is_ahead(place, feed->place)) {
-        plan_pull(feed, now + PULL_PATIENCE_MS);
+        plan_pull(feed, now + PULL_DELAY_MS);
     }
 }
 
 /* ---- messages ---- */
 
 static void send_range_start(const struct hm_feed *feed, struct hm_message *message,
-                             struct hm_place after)
+                             struct hm_feed_position after)
 {
     *message = HM_MSG(feed_range);
     message->feed_range.feed = feed->config.feed;
@@ -496,14 +497,15 @@ static void send_range_start(const struct hm_feed *feed, struct hm_message *mess
 }
 
 /* Sends an empty range, which only reports this node's position. */
-static void send_place(struct hm_feed *feed, const struct hm_peer *to)
+static void send_position(struct hm_feed *feed, const struct hm_peer *to)
 {
     struct hm_message message;
     send_range_start(feed, &message, feed->place);
     hm_outbox_send(&feed->outbox, to, &message);
 }
 
-static void send_range(struct hm_feed *feed, const struct hm_peer *to, struct hm_place after)
+static void send_range(struct hm_feed *feed, const struct hm_peer *to,
+                       struct hm_feed_position after)
 {
     struct hm_message message;
     struct hm_message decoded;
@@ -517,7 +519,7 @@ static void send_range(struct hm_feed *feed, const struct hm_peer *to, struct hm
         if (bytes > RANGE_BYTES_MAX && count) {
             break;
         }
-        events[count++] = *decode(feed, held->bytes, &decoded);
+        events[count++] = *decode_event(feed, held->bytes, &decoded);
     }
     send_range_start(feed, &message, after);
     message.feed_range.events = events;
@@ -526,7 +528,7 @@ static void send_range(struct hm_feed *feed, const struct hm_peer *to, struct hm
 }
 
 static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *from,
-                                  struct hm_place after)
+                                  struct hm_feed_position after)
 {
     struct hm_feed_link *link = hm_feed_link_of(feed, &from->id);
     if (link) {
@@ -534,7 +536,7 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
     }
     bool ended = after.epoch < feed->place.epoch && after.position > feed->place.position;
     if (!ended && (after.epoch > feed->place.epoch || after.position > feed->place.position)) {
-        send_place(feed, from); /* the sender has later events, and has to ask another node */
+        send_position(feed, from); /* the sender has later events, and has to ask another node */
         return HM_STALE;
     }
     bool ours = !ended && (after.position == 0 || after.epoch == epoch_at(feed, after.position));
@@ -542,7 +544,7 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
         hm_outbox_send(
             &feed->outbox, from,
             &HM_MSG(feed_behind, .feed = feed->config.feed,
-                    .oldest = (struct hm_place){feed->base_epoch, feed->first_held - 1}));
+                    .oldest = (struct hm_feed_position){feed->base_epoch, feed->first_held - 1}));
         return HM_OK;
     }
     send_range(feed, from, after);
@@ -550,7 +552,7 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
 }
 
 /* Delivers the buffered out-of-order events that are now next in sequence. */
-static void take_early(struct hm_feed *feed, hm_ms now)
+static void deliver_buffered(struct hm_feed *feed, hm_ms now)
 {
     while (feed->early_count) {
         struct hm_feed_held early = feed->early[(feed->place.position + 1) % EARLY_MAX];
@@ -560,10 +562,10 @@ static void take_early(struct hm_feed *feed, hm_ms now)
         }
         feed->early[early.position % EARLY_MAX] = (struct hm_feed_held){0};
         feed->early_count--;
-        const struct hm_event *event = decode(feed, early.bytes, &message);
-        bool good = follows(feed, event);
+        const struct hm_event *event = decode_event(feed, early.bytes, &message);
+        bool good = continues_history(feed, event);
         if (good) {
-            take_next(feed, now, event, NULL, true);
+            deliver_next(feed, now, event, NULL, true);
         }
         hm_bytes_free(early.bytes);
         if (!good) {
@@ -573,7 +575,8 @@ static void take_early(struct hm_feed *feed, hm_ms now)
 }
 
 /* Buffers an out-of-order event. Returns false if the event is already buffered. */
-static bool keep_early(struct hm_feed *feed, const struct hm_event *event, struct hm_place place)
+static bool keep_early(struct hm_feed *feed, const struct hm_event *event,
+                       struct hm_feed_position place)
 {
     if (!feed->early) {
         feed->early = hm_alloc(EARLY_MAX, sizeof *feed->early);
@@ -590,21 +593,22 @@ static bool keep_early(struct hm_feed *feed, const struct hm_event *event, struc
     }
     feed->early_count += early->bytes.data == NULL;
     free_held(early);
-    *early = (struct hm_feed_held){place.epoch, place.position, hm_bytes_copy(encode(feed, event))};
+    *early = (struct hm_feed_held){place.epoch, place.position,
+                                   hm_bytes_copy(encode_event(feed, event))};
     return true;
 }
 
-static enum hm_status take_push(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
-                                const struct hm_event *event)
+static enum hm_status handle_push(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
+                                  const struct hm_event *event)
 {
-    struct hm_place place = place_of(feed, event);
+    struct hm_feed_position place = event_position(feed, event);
     struct hm_feed_link *link = hm_feed_link_for(feed, from);
     if (place.position == 0) {
         return HM_BAD_ARGUMENT;
     }
-    raise_link_place(link, place);
+    raise_link_position(link, place);
     if (place.epoch < feed->place.epoch && place.position > feed->place.position) {
-        send_place(feed, from); /* the sender's epoch has ended: send the new one */
+        send_position(feed, from); /* the sender's epoch has ended: send the new one */
         return HM_STALE;
     }
     if (place.position <= feed->place.position) {
@@ -622,23 +626,23 @@ static enum hm_status take_push(struct hm_feed *feed, hm_ms now, const struct hm
         if (is_too_far_behind(feed, place)) {
             return HM_STALE;
         }
-        plan_pull(feed, now + PULL_PATIENCE_MS);
+        plan_pull(feed, now + PULL_DELAY_MS);
         if (!keep_early(feed, event, place)) {
             hm_feed_link_repeated(feed, now, link);
         }
         return HM_OK;
     }
-    if (!may_take(feed, event)) {
+    if (!may_deliver(feed, event)) {
         return HM_STALE;
     }
     hm_feed_link_delivered(feed, now, link);
-    take_next(feed, now, event, &from->id, true);
-    take_early(feed, now);
+    deliver_next(feed, now, event, &from->id, true);
+    deliver_buffered(feed, now);
     return HM_OK;
 }
 
-static enum hm_status take_range(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
-                                 const struct hm_feed_range *range)
+static enum hm_status handle_range(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
+                                   const struct hm_feed_range *range)
 {
     struct hm_feed_link *link = hm_feed_link_for(feed, from);
     uint64_t before = feed->place.position;
@@ -651,16 +655,16 @@ static enum hm_status take_range(struct hm_feed *feed, hm_ms now, const struct h
     }
     for (uint32_t i = 0; i < range->events_count; i++) {
         const struct hm_event *event = &range->events[i];
-        if (place_of(feed, event).position != feed->place.position + 1) {
+        if (event_position(feed, event).position != feed->place.position + 1) {
             continue;
         }
-        if (!may_take(feed, event)) {
+        if (!may_deliver(feed, event)) {
             is_refused = true;
             break;
         }
-        take_next(feed, now, event, &from->id, forward);
+        deliver_next(feed, now, event, &from->id, forward);
     }
-    take_early(feed, now);
+    deliver_buffered(feed, now);
     if (feed->place.position > before) {
         hm_feed_link_delivered(feed, now, link);
         forget_tries(feed);
@@ -677,7 +681,7 @@ static enum hm_status take_range(struct hm_feed *feed, hm_ms now, const struct h
     return feed->place.position > before ? HM_OK : HM_STALE;
 }
 
-static enum hm_status take_behind(struct hm_feed *feed, hm_ms now, const struct hm_peer *from)
+static enum hm_status handle_behind(struct hm_feed *feed, hm_ms now, const struct hm_peer *from)
 {
     if (!pull_is_answered(feed, from)) {
         return HM_STALE;
@@ -688,11 +692,11 @@ static enum hm_status take_behind(struct hm_feed *feed, hm_ms now, const struct 
     return HM_OK;
 }
 
-static enum hm_status take_quiet(struct hm_feed *feed, const struct hm_peer *from, bool tells)
+static enum hm_status handle_quiet(struct hm_feed *feed, const struct hm_peer *from, bool tells)
 {
     struct hm_feed_link *link = hm_feed_link_of(feed, &from->id);
     if (link) {
-        link->ours = tells ? HM_FEED_TELLS : HM_FEED_SILENT;
+        link->ours = tells ? HM_FEED_ANNOUNCES : HM_FEED_SILENT;
     }
     return link ? HM_OK : HM_STALE;
 }
@@ -717,8 +721,8 @@ static bool is_for(const struct hm_feed *feed, const struct hm_message *message)
     }
 }
 
-static enum hm_status take_message(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
-                                   const struct hm_message *message)
+static enum hm_status handle_message(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
+                                     const struct hm_message *message)
 {
     if (!is_for(feed, message)) {
         return HM_BAD_ARGUMENT;
@@ -727,36 +731,36 @@ static enum hm_status take_message(struct hm_feed *feed, hm_ms now, const struct
         /* Record the sender's position, so that hm_feed_start can pull from neighbours that are
          * ahead. */
         if (message->kind == HM_MSG_feed_event) {
-            raise_link_place(hm_feed_link_for(feed, from),
-                             place_of(feed, &message->feed_event.event));
+            raise_link_position(hm_feed_link_for(feed, from),
+                                event_position(feed, &message->feed_event.event));
         }
         return HM_NOT_STARTED;
     }
     hm_arena_clear(&feed->arena);
     switch (message->kind) {
     case HM_MSG_feed_event:
-        return take_push(feed, now, from, &message->feed_event.event);
+        return handle_push(feed, now, from, &message->feed_event.event);
     case HM_MSG_feed_pull:
         return answer_pull(feed, from, message->feed_pull.after);
     case HM_MSG_feed_range:
-        return take_range(feed, now, from, &message->feed_range);
+        return handle_range(feed, now, from, &message->feed_range);
     case HM_MSG_feed_quiet:
-        return take_quiet(feed, from, message->feed_quiet.tells);
+        return handle_quiet(feed, from, message->feed_quiet.tells);
     case HM_MSG_feed_news:
-        hm_feed_peer_place(feed, now, from, message->feed_news.place);
-        if (now + TELL_EARLY_MS >= feed->tell_at) {
+        hm_feed_note_peer_position(feed, now, from, message->feed_news.place);
+        if (now + ANNOUNCE_EARLY_MS >= feed->announce_at) {
             send_news(feed, false);
         }
         return HM_OK;
     default:
-        return take_behind(feed, now, from);
+        return handle_behind(feed, now, from);
     }
 }
 
 enum hm_status hm_feed_input(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
                              const struct hm_message *message)
 {
-    enum hm_status status = take_message(feed, now, from, message);
+    enum hm_status status = handle_message(feed, now, from, message);
     check_feed(feed, now);
     return status;
 }
@@ -767,27 +771,28 @@ bool hm_feed_agrees(struct hm_feed *feed, const struct hm_feed_range *range)
         HM_LOCAL(hm_buf, ours);
         struct hm_message held;
         struct hm_event theirs = hm_event_unsigned(&range->events[i]);
-        uint64_t position = place_of(feed, &theirs).position;
+        uint64_t position = event_position(feed, &theirs).position;
         if (position < feed->first_held || position > feed->place.position) {
             continue;
         }
-        const struct hm_event *event = decode(feed, held_at(feed, position)->bytes, &held);
+        const struct hm_event *event = decode_event(feed, held_at(feed, position)->bytes, &held);
         held.feed_event.event = hm_event_unsigned(event);
         hm_message_encode(&ours, &held);
-        if (!hm_bytes_equal(hm_buf_view(&ours), encode(feed, &theirs))) {
+        if (!hm_bytes_equal(hm_buf_view(&ours), encode_event(feed, &theirs))) {
             return false;
         }
     }
     return true;
 }
 
-struct hm_place hm_feed_place(const struct hm_feed *feed)
+struct hm_feed_position hm_feed_current_position(const struct hm_feed *feed)
 {
     return feed->place;
 }
 
-struct hm_place hm_feed_place_at(const struct hm_feed *feed, uint64_t position)
+struct hm_feed_position hm_feed_position_at(const struct hm_feed *feed, uint64_t position)
 {
-    return position < feed->place.position ? (struct hm_place){epoch_at(feed, position), position}
-                                           : feed->place;
+    return position < feed->place.position
+               ? (struct hm_feed_position){epoch_at(feed, position), position}
+               : feed->place;
 }

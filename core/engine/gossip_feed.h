@@ -2,7 +2,7 @@
  * Pereira, Rodrigues, Epidemic Broadcast Trees, SRDS 2007). For each node, one neighbour pushes
  * events eagerly and a second neighbour announces them after a short delay. The node pulls any
  * events that it missed. Events are delivered exactly once, in order and without gaps, so a feed
- * position (struct hm_place: epoch and position) fully describes a node's progress.
+ * position (struct hm_feed_position: epoch and position) fully describes a node's progress.
  *
  *     control node ==> A ==> C      ==> pushes each event
  *           \\                        --> announces, 20 ms later, the events up to 18
@@ -40,17 +40,17 @@ enum hm_feed_notice {
 
 /* How one end of a link propagates new events, as requested by the other end. */
 enum hm_feed_voice {
-    HM_FEED_PUSHES, /* sends each new event; the default */
-    HM_FEED_TELLS,  /* only announces new events, with feed_news */
+    HM_FEED_PUSHES,    /* sends each new event; the default */
+    HM_FEED_ANNOUNCES, /* only announces new events, with feed_news */
     HM_FEED_SILENT,
 };
 
 /* A neighbour in this feed. */
 struct hm_feed_link {
-    struct hm_place place; /* the neighbour has at least the events up to here */
+    struct hm_feed_position place; /* the neighbour has at least the events up to here */
     struct hm_id id;
-    hm_ms asked_at; /* when this node last asked the neighbour to change `theirs` */
-    uint8_t theirs; /* how the neighbour announces events; at most one link has HM_FEED_TELLS */
+    hm_ms requested_at; /* when this node last asked the neighbour to change `theirs` */
+    uint8_t theirs; /* how the neighbour announces events; at most one link has HM_FEED_ANNOUNCES */
     uint8_t ours;   /* how this node announces events to the neighbour */
     bool first;     /* the eager link, which pushes events to this node; at most one */
     bool tried;     /* the neighbour did not answer the last pull */
@@ -75,20 +75,20 @@ struct hm_feed {
     struct hm_outbox outbox;
     struct hm_arena arena;
     struct hm_buf scratch;
-    struct hm_place place;     /* all events up to here are delivered */
-    struct hm_id history;      /* history id of place.epoch; zero if unknown */
-    struct hm_feed_held *held; /* at position % held_capacity: first_held .. place.position */
-    uint64_t first_held;       /* place.position + 1 when no event is held */
-    uint64_t base_epoch;       /* epoch of the event at first_held - 1 */
+    struct hm_feed_position place; /* all events up to here are delivered */
+    struct hm_id history;          /* history id of place.epoch; zero if unknown */
+    struct hm_feed_held *held;     /* at position % held_capacity: first_held .. place.position */
+    uint64_t first_held;           /* place.position + 1 when no event is held */
+    uint64_t base_epoch;           /* epoch of the event at first_held - 1 */
     size_t held_bytes;
     struct hm_feed_held *early; /* out-of-order events, a ring indexed by position; may be NULL */
     struct hm_feed_link *links; /* `count` neighbours, then the latest non-neighbour sender */
     size_t count;
-    struct hm_addr stranger; /* address of the latest non-neighbour sender */
-    struct hm_id puller;     /* recipient of the latest pull */
-    hm_ms pull_at;           /* next pull; HM_NEVER while a pull is unanswered, or none is needed */
-    hm_ms pull_until;        /* timeout of the pending pull, or HM_NEVER */
-    hm_ms tell_at;           /* next feed_news; HM_NEVER: none is due */
+    struct hm_addr unknown_peer; /* address of the latest non-neighbour sender */
+    struct hm_id puller;         /* recipient of the latest pull */
+    hm_ms pull_at;     /* next pull; HM_NEVER while a pull is unanswered, or none is needed */
+    hm_ms pull_until;  /* timeout of the pending pull, or HM_NEVER */
+    hm_ms announce_at; /* next feed_news; HM_NEVER: none is due */
 };
 
 void hm_feed_init(struct hm_feed *feed, const struct hm_feed_config *config, uint64_t seed);
@@ -97,7 +97,7 @@ void hm_feed_fini(struct hm_feed *feed);
 /* Starts delivery after `place`. The node must already have all earlier events, from a digest, a
  * snapshot or the journal. Also restarts the feed after HM_FEED_BEHIND. Before the first call,
  * all input is rejected, but the positions of other nodes are recorded. */
-void hm_feed_start(struct hm_feed *feed, struct hm_place place);
+void hm_feed_start(struct hm_feed *feed, struct hm_feed_position place);
 
 /* Sets the history id of the epoch in which the feed was started. The feed then refuses to enter
  * an epoch with a different predecessor. The id is updated whenever the feed enters a new epoch. */
@@ -120,16 +120,16 @@ enum hm_status hm_feed_input(struct hm_feed *feed, hm_ms now, const struct hm_pe
  * Signatures are not compared. */
 HM_MUST_USE bool hm_feed_agrees(struct hm_feed *feed, const struct hm_feed_range *range);
 /* Records the feed position that `from` reported in a ping or ack. */
-void hm_feed_peer_place(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
-                        struct hm_place place);
+void hm_feed_note_peer_position(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
+                                struct hm_feed_position place);
 
 /* Returns true if `a` is later in the feed than `b`. Epochs are compared first. */
-bool hm_feed_is_ahead(struct hm_place a, struct hm_place b);
+bool hm_feed_is_ahead(struct hm_feed_position a, struct hm_feed_position b);
 
 /* Returns this node's feed position, which is zero before hm_feed_start. */
-struct hm_place hm_feed_place(const struct hm_feed *feed);
+struct hm_feed_position hm_feed_current_position(const struct hm_feed *feed);
 /* Returns the epoch and position of a consumer that has applied the feed up to `position`. */
-struct hm_place hm_feed_place_at(const struct hm_feed *feed, uint64_t position);
+struct hm_feed_position hm_feed_position_at(const struct hm_feed *feed, uint64_t position);
 
 void hm_feed_tick(struct hm_feed *feed, hm_ms now);
 hm_ms hm_feed_deadline(const struct hm_feed *feed);

@@ -36,7 +36,7 @@ struct hm_feed_link *hm_feed_link_for(struct hm_feed *feed, const struct hm_peer
     if (!link) {
         link = &feed->links[feed->count];
         *link = (struct hm_feed_link){.id = from->id, .ours = HM_FEED_SILENT};
-        feed->stranger = from->addr;
+        feed->unknown_peer = from->addr;
     }
     return link;
 }
@@ -50,7 +50,7 @@ struct hm_peer hm_feed_peer_of(const struct hm_feed *feed, const struct hm_feed_
 {
     struct hm_peer peer = {.id = link->id};
     if (hm_feed_is_unknown_peer(feed, link)) {
-        peer.addr = feed->stranger;
+        peer.addr = feed->unknown_peer;
     }
     return peer;
 }
@@ -62,7 +62,7 @@ void hm_feed_check_links(const struct hm_feed *feed)
     HM_EACH(feed->links, feed->count, link) {
         HM_ASSERT(!link->first || link->theirs == HM_FEED_PUSHES);
         first += link->first;
-        tellers += link->theirs == HM_FEED_TELLS;
+        tellers += link->theirs == HM_FEED_ANNOUNCES;
     }
     HM_ASSERT(first <= 1 && tellers <= 1);
     HM_ASSERT(!feed->links[feed->count].first);
@@ -73,29 +73,29 @@ static struct hm_feed_link *first_link(const struct hm_feed *feed)
     return HM_FIND(feed->links, feed->count, link, link->first);
 }
 
-static bool has_teller(const struct hm_feed *feed)
+static bool has_announcer(const struct hm_feed *feed)
 {
-    return HM_FIND(feed->links, feed->count, link, link->theirs == HM_FEED_TELLS) != NULL;
+    return HM_FIND(feed->links, feed->count, link, link->theirs == HM_FEED_ANNOUNCES) != NULL;
 }
 
 static void set_voice(struct hm_feed *feed, hm_ms now, struct hm_feed_link *link,
                       enum hm_feed_voice voice)
 {
     link->theirs = (uint8_t)voice;
-    link->asked_at = now;
+    link->requested_at = now;
     struct hm_message message =
-        HM_MSG(feed_quiet, .feed = feed->config.feed, .tells = voice == HM_FEED_TELLS);
+        HM_MSG(feed_quiet, .feed = feed->config.feed, .tells = voice == HM_FEED_ANNOUNCES);
     struct hm_peer peer = hm_feed_peer_of(feed, link);
     hm_outbox_send(&feed->outbox, &peer, &message);
 }
 
 /* Asks a muted link to send announcements if no link does. The previous announcer may have left
  * or switched to pushing. */
-static void find_teller(struct hm_feed *feed, hm_ms now)
+static void choose_announcer(struct hm_feed *feed, hm_ms now)
 {
     struct hm_feed_link *chosen = NULL;
     uint64_t seen = 0;
-    if (has_teller(feed)) {
+    if (has_announcer(feed)) {
         return;
     }
     for (size_t i = 0; i < feed->count; i++) {
@@ -105,7 +105,7 @@ static void find_teller(struct hm_feed *feed, hm_ms now)
         }
     }
     if (chosen) {
-        set_voice(feed, now, chosen, HM_FEED_TELLS);
+        set_voice(feed, now, chosen, HM_FEED_ANNOUNCES);
     }
 }
 
@@ -126,7 +126,7 @@ static void make_first(struct hm_feed *feed, struct hm_feed_link *link)
 void hm_feed_link_repeated(struct hm_feed *feed, hm_ms now, struct hm_feed_link *link)
 {
     bool quiet = link->theirs != HM_FEED_PUSHES;
-    if (link->first || (quiet && now < link->asked_at + QUIET_AGAIN_MS)) {
+    if (link->first || (quiet && now < link->requested_at + QUIET_AGAIN_MS)) {
         return; /* the duplicate may predate the mute request */
     }
     if (quiet) {
@@ -134,7 +134,7 @@ void hm_feed_link_repeated(struct hm_feed *feed, hm_ms now, struct hm_feed_link 
     } else if (feed->config.source || hm_feed_is_unknown_peer(feed, link)) {
         set_voice(feed, now, link, HM_FEED_SILENT);
     } else if (first_link(feed)) {
-        set_voice(feed, now, link, has_teller(feed) ? HM_FEED_SILENT : HM_FEED_TELLS);
+        set_voice(feed, now, link, has_announcer(feed) ? HM_FEED_SILENT : HM_FEED_ANNOUNCES);
     } else {
         make_first(feed, link);
     }
@@ -143,7 +143,7 @@ void hm_feed_link_repeated(struct hm_feed *feed, hm_ms now, struct hm_feed_link 
 void hm_feed_link_delivered(struct hm_feed *feed, hm_ms now, struct hm_feed_link *link)
 {
     if (link->first) {
-        find_teller(feed, now);
+        choose_announcer(feed, now);
     } else if (link->theirs != HM_FEED_PUSHES && first_link(feed)) {
         hm_feed_link_repeated(feed, now, link); /* the eager link also pushes this event */
     } else {

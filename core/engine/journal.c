@@ -159,7 +159,7 @@ void hm_journal_free(struct hm_journal *journal)
 
 /* ---- writing ---- */
 
-static void pad(struct hm_buf *buf, size_t size)
+static void pad_record(struct hm_buf *buf, size_t size)
 {
     HM_ASSERT(size >= buf->size);
     size_t missing = size - buf->size;
@@ -181,7 +181,7 @@ static void encode_snapshot_file(const struct hm_journal *journal, struct hm_byt
     hm_put_u32(out, JOURNAL_FORMAT);
     hm_put_u64(out, JOURNAL_SNAPSHOT_MAGIC);
     hm_buf_append(out, journal->config.owner.bytes, sizeof journal->config.owner.bytes);
-    pad(out, JOURNAL_HEADER_BYTES);
+    pad_record(out, JOURNAL_HEADER_BYTES);
     hm_buf_append(out, message.data, message.size);
     poke_u32(out, JOURNAL_LENGTH_AT, (uint32_t)message.size);
     poke_u32(out, JOURNAL_LENGTH_AT + 4, (uint32_t)((uint64_t)message.size >> 32));
@@ -196,8 +196,8 @@ static void encode_mark(struct hm_buf *out, uint32_t log, uint64_t last_index, u
 }
 
 /* Queues a message under the number of the last write. */
-static struct journal_pending *queue(struct hm_journal *journal, uint32_t log,
-                                     enum hm_message_kind kind)
+static struct journal_pending *queue_message(struct hm_journal *journal, uint32_t log,
+                                             enum hm_message_kind kind)
 {
     struct journal_pending *added = &HM_APPEND(journal->pending, journal->pending_count);
     *added = (struct journal_pending){.number = journal->number, .log = log, .kind = kind};
@@ -207,7 +207,7 @@ static struct journal_pending *queue(struct hm_journal *journal, uint32_t log,
 struct journal_pending *journal_queue_mark(struct hm_journal *journal, uint32_t log,
                                            uint64_t last_index, uint64_t last_term, bool cuts)
 {
-    struct journal_pending *mark = queue(journal, log, HM_MSG_log_snapshot);
+    struct journal_pending *mark = queue_message(journal, log, HM_MSG_log_snapshot);
     mark->last_index = last_index;
     mark->snapshot_term = last_term;
     encode_mark(&mark->message, log, last_index, last_term);
@@ -261,7 +261,7 @@ static void write_append(struct hm_journal *journal, const struct hm_message *pe
     for (uint32_t i = 0; i < append->entries_count; i++) {
         journal_run(log, append->first_index + i, append->entries[i].term);
     }
-    struct journal_pending *added = queue(journal, append->log, HM_MSG_log_append);
+    struct journal_pending *added = queue_message(journal, append->log, HM_MSG_log_append);
     added->last_index = append->entries_count ? log->next_index - 1 : 0;
     hm_buf_append(&added->message, encoded.data, encoded.size);
 }
@@ -270,7 +270,7 @@ static void write_hard_state(struct hm_journal *journal, const struct hm_message
                              struct hm_bytes encoded)
 {
     struct journal_pending *added =
-        queue(journal, persist->log_hard_state.log, HM_MSG_log_hard_state);
+        queue_message(journal, persist->log_hard_state.log, HM_MSG_log_hard_state);
     added->hard_state = persist->log_hard_state;
     hm_buf_append(&added->message, encoded.data, encoded.size);
 }
@@ -279,7 +279,7 @@ static void write_forget(struct hm_journal *journal, const struct hm_message *pe
 {
     uint32_t log = persist->log_forget.log;
     drop_sides(journal, log);
-    hm_message_encode(&queue(journal, log, HM_MSG_log_forget)->message, persist);
+    hm_message_encode(&queue_message(journal, log, HM_MSG_log_forget)->message, persist);
 }
 
 void hm_journal_move(struct hm_journal *journal, const struct hm_bytes *moved, size_t count)
@@ -291,7 +291,7 @@ void hm_journal_move(struct hm_journal *journal, const struct hm_bytes *moved, s
             hm_message_decode_only(moved[i], HM_MSG_log_moved, &journal->arena, &message);
         HM_ASSERT(status == HM_OK);
         const struct hm_log_moved *piece = &message.log_moved;
-        struct journal_pending *added = queue(journal, piece->log, HM_MSG_log_moved);
+        struct journal_pending *added = queue_message(journal, piece->log, HM_MSG_log_moved);
         added->last_index = piece->first_index + piece->entries_count - 1;
         added->move = JOURNAL_MOVE | (i == 0 ? JOURNAL_MOVE_FIRST : 0) |
                       (i + 1 == count ? JOURNAL_MOVE_LAST : 0);
@@ -374,7 +374,8 @@ static struct journal_segment *last_segment(struct hm_journal *journal)
 
 /* Begins the next segment. Its header goes into `record`, and the messages that every segment
  * starts with into `body`. */
-static void roll(struct hm_journal *journal, struct hm_buf *body, size_t first_message_bytes)
+static void roll_segment(struct hm_journal *journal, struct hm_buf *body,
+                         size_t first_message_bytes)
 {
     HM_EACH(journal->logs, journal->log_count, log) {
         if (log->has_hard_state) {
@@ -479,7 +480,7 @@ static bool waits_for_upkeep(struct hm_journal *journal)
 }
 
 /* Takes the queued messages that fit one record in one segment. */
-static void take_messages(struct hm_journal *journal, uint64_t segment_bytes)
+static void dequeue_messages(struct hm_journal *journal, uint64_t segment_bytes)
 {
     struct hm_buf *record = &journal->record;
     size_t taken = 0;
@@ -514,7 +515,7 @@ static void mark_end(struct hm_journal *journal, const struct journal_segment *s
 {
     struct hm_buf *record = &journal->record;
     if (segment->bytes - journal->offset - record->size >= JOURNAL_RECORD_BYTES) {
-        pad(record, record->size + JOURNAL_RECORD_BYTES);
+        pad_record(record, record->size + JOURNAL_RECORD_BYTES);
     }
 }
 
@@ -528,17 +529,17 @@ static void form_record(struct hm_journal *journal)
     hm_buf_reuse(record, RECORD_KEEP_BYTES);
     journal->op_count = 0;
     if (needs_segment(journal)) {
-        roll(journal, &repeated, first);
+        roll_segment(journal, &repeated, first);
     }
     const struct journal_segment *segment = last_segment(journal);
     size_t at = record->size;
-    pad(record, at + JOURNAL_RECORD_BYTES);
+    pad_record(record, at + JOURNAL_RECORD_BYTES);
     hm_buf_append(record, repeated.data, repeated.size);
-    take_messages(journal, segment->bytes);
+    dequeue_messages(journal, segment->bytes);
 
     size_t body = record->size - at - JOURNAL_RECORD_BYTES;
     HM_ASSERT(body <= RECORD_BODY_MAX);
-    pad(record, at + JOURNAL_RECORD_BYTES + JOURNAL_ALIGN((uint64_t)body));
+    pad_record(record, at + JOURNAL_RECORD_BYTES + JOURNAL_ALIGN((uint64_t)body));
     poke_u32(record, at + 4, (uint32_t)body);
     poke_u32(record, at + 8, (uint32_t)journal->sequence);
     poke_u32(record, at + 12, (uint32_t)(journal->sequence++ >> 32));
@@ -732,7 +733,7 @@ static bool upkeep_is_out(const struct hm_journal *journal)
     return !journal->config.sides && journal->upkeep != JOURNAL_NOTHING;
 }
 
-static bool form(struct hm_journal *journal)
+static bool form_batch(struct hm_journal *journal)
 {
     if (!journal->config.sides && form_upkeep(journal)) {
         return true;
@@ -746,7 +747,7 @@ static bool form(struct hm_journal *journal)
 
 bool hm_journal_output(struct hm_journal *journal, struct hm_journal_batch *out)
 {
-    if (journal->out || journal->failed || !form(journal)) {
+    if (journal->out || journal->failed || !form_batch(journal)) {
         return false;
     }
     HM_ASSERT(journal->flight == JOURNAL_RECORDS || upkeep_is_out(journal));

@@ -532,7 +532,7 @@ static enum hm_status read_records(struct recovery *recovery, size_t at)
 }
 
 /* Handles a segment without a valid header: either its first batch was torn, or it is corrupt. */
-static enum hm_status headless(struct recovery *recovery, size_t at)
+static enum hm_status handle_missing_header(struct recovery *recovery, size_t at)
 {
     const struct found *segment = &recovery->segments[at];
     bool may_be_torn = is_last(recovery, at) && (at > 0 || segment->number == 1);
@@ -548,7 +548,7 @@ static enum hm_status headless(struct recovery *recovery, size_t at)
 
 /* Checks a segment that was renamed for recycling. Its header and first record may be torn, but
  * no later record may exist. An apparent record without the salt is stale client data. */
-static enum hm_status renamed(struct recovery *recovery, const struct found *segment)
+static enum hm_status check_renamed_segment(struct recovery *recovery, const struct found *segment)
 {
     if (has_record(recovery, segment, recovery->journal->salt | JOURNAL_REUSED)) {
         return DAMAGED(recovery, "%s is corrupt at byte 0: the header is older than the records",
@@ -586,11 +586,11 @@ static enum hm_status read_segment(struct recovery *recovery, size_t at)
         return HM_OK;
     }
     if (segment->renamed) {
-        return renamed(recovery, segment);
+        return check_renamed_segment(recovery, segment);
     }
     enum hm_status status = read_header(recovery, segment, &header);
     if (status == HM_NOT_FOUND) {
-        return headless(recovery, at);
+        return handle_missing_header(recovery, at);
     }
     if (status != HM_OK) {
         return status;
@@ -648,7 +648,7 @@ static void forget_log(struct hm_journal *journal, struct journal_log *log, bool
     }
 }
 
-static void adopt(struct recovery *recovery)
+static void adopt_recovered_state(struct recovery *recovery)
 {
     struct hm_journal *journal = recovery->journal;
     HM_EACH(recovery->replays, recovery->replay_count, replay) {
@@ -707,9 +707,9 @@ enum hm_status hm_journal_recover(struct hm_journal *journal, const struct hm_di
         }
     }
     if (status == HM_OK) {
-        adopt(&recovery);
+        adopt_recovered_state(&recovery);
         for (size_t i = 0; i < recovery.replay_count; i++) {
-            journal_replay_tell(&recovery.replays[i], restore, context);
+            journal_replay_emit(&recovery.replays[i], restore, context);
         }
     }
     for (size_t i = 0; i < recovery.segment_count; i++) {

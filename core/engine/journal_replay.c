@@ -6,13 +6,13 @@
 
 #include <inttypes.h>
 
-#define TOLD_ENTRIES_MAX 1024u /* in one log_append */
+#define EMITTED_ENTRIES_MAX 1024u /* in one log_append */
 
 /* Notes that entries are missing; only the first gap is described. */
 #define LACKS(replay, ...) \
     ((replay)->damage.size ? (void)0 : hm_buf_printf(&(replay)->damage, __VA_ARGS__))
 
-static bool holds(const struct journal_replay *replay, uint64_t index, uint64_t term)
+static bool holds_entry(const struct journal_replay *replay, uint64_t index, uint64_t term)
 {
     return index > replay->base && index - replay->base <= replay->count &&
            replay->entries[index - replay->base - 1].term == term;
@@ -103,7 +103,7 @@ enum hm_status journal_replay_moved(struct journal_replay *replay,
     }
     for (uint32_t i = 0; i < moved->entries_count; i++) {
         uint64_t index = moved->first_index + i;
-        if (index <= replay->base || holds(replay, index, moved->entries[i].term)) {
+        if (index <= replay->base || holds_entry(replay, index, moved->entries[i].term)) {
             continue;
         }
         drop_entries(replay, (size_t)(index - 1 - replay->base));
@@ -134,7 +134,7 @@ void journal_replay_mark(struct journal_replay *replay, const struct journal_pos
 bool journal_replay_follow(struct journal_replay *replay)
 {
     const struct hm_log_snapshot *snapshot = &replay->snapshot;
-    bool keeps = holds(replay, snapshot->last_index, snapshot->last_term);
+    bool keeps = holds_entry(replay, snapshot->last_index, snapshot->last_term);
     if (!keeps) {
         drop_entries(replay, 0);
         replay->base = snapshot->last_index;
@@ -142,14 +142,14 @@ bool journal_replay_follow(struct journal_replay *replay)
     return keeps;
 }
 
-static void tell_entries(struct journal_replay *replay, hm_journal_restore *restore, void *context)
+static void emit_entries(struct journal_replay *replay, hm_journal_restore *restore, void *context)
 {
     uint64_t from = replay->has_snapshot ? replay->snapshot.last_index : 0;
     HM_ASSERT(replay->base <= from);
     size_t skip = (size_t)(from - replay->base);
     while (skip < replay->count) {
         size_t left = replay->count - skip;
-        uint32_t count = left < TOLD_ENTRIES_MAX ? (uint32_t)left : TOLD_ENTRIES_MAX;
+        uint32_t count = left < EMITTED_ENTRIES_MAX ? (uint32_t)left : EMITTED_ENTRIES_MAX;
         struct hm_message append =
             HM_MSG(log_append, .log = replay->log, .first_index = replay->base + skip + 1,
                    .entries = replay->entries + skip, .entries_count = count);
@@ -161,7 +161,7 @@ static void tell_entries(struct journal_replay *replay, hm_journal_restore *rest
     }
 }
 
-void journal_replay_tell(struct journal_replay *replay, hm_journal_restore *restore, void *context)
+void journal_replay_emit(struct journal_replay *replay, hm_journal_restore *restore, void *context)
 {
     if (replay->forgotten) {
         return;
@@ -174,7 +174,7 @@ void journal_replay_tell(struct journal_replay *replay, hm_journal_restore *rest
         restore(context, &(struct hm_message){.kind = HM_MSG_log_snapshot,
                                               .log_snapshot = replay->snapshot});
     }
-    tell_entries(replay, restore, context);
+    emit_entries(replay, restore, context);
 }
 
 void journal_replay_fini(struct journal_replay *replay)

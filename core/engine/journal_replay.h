@@ -45,5 +45,5 @@ void journal_replay_mark(struct journal_replay *replay, const struct journal_pos
 HM_MUST_USE bool journal_replay_follow(struct journal_replay *replay);
 
 /* Passes the whole log to `restore`, unless the log was deleted, and frees the entries. */
-void journal_replay_tell(struct journal_replay *replay, hm_journal_restore *restore, void *context);
+void journal_replay_emit(struct journal_replay *replay, hm_journal_restore *restore, void *context);
 void journal_replay_fini(struct journal_replay *replay);

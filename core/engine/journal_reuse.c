@@ -4,8 +4,8 @@
 #include "core/engine/journal_format.h"
 
 /* Returns true if the log still needs its entries up to `last_index` from this segment. */
-static bool holds(const struct journal_log *log, const struct journal_segment *segment,
-                  uint64_t snapshot_index, uint64_t last_index)
+static bool needs_entries(const struct journal_log *log, const struct journal_segment *segment,
+                          uint64_t snapshot_index, uint64_t last_index)
 {
     return !log->forgotten && snapshot_index < last_index && segment->number >= log->held_from;
 }
@@ -16,7 +16,7 @@ static bool is_covered(const struct hm_journal *journal, const struct journal_se
     HM_EACH(segment->covers, segment->cover_count, cover) {
         HM_EACH(journal->logs, journal->log_count, log) {
             if (log->log == cover->log &&
-                holds(log, segment, log->durable_snapshot_index, cover->last_index)) {
+                needs_entries(log, segment, log->durable_snapshot_index, cover->last_index)) {
                 return false;
             }
         }
@@ -94,7 +94,7 @@ bool hm_journal_is_held(const struct hm_journal *journal, uint32_t *log)
     HM_EACH(oldest->covers, oldest->cover_count, cover) {
         HM_EACH(journal->logs, journal->log_count, held) {
             if (held->log == cover->log &&
-                holds(held, oldest, held->snapshot_index, cover->last_index) &&
+                needs_entries(held, oldest, held->snapshot_index, cover->last_index) &&
                 !is_snapshot_coming(journal, cover)) {
                 *log = cover->log;
                 return true;

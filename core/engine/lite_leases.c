@@ -19,7 +19,7 @@
 #define HEARSAY_MS         600000u /* see is_outweighed */
 #define LAPSED_MIN         3u
 #define LAPSED_TOGETHER_MS 10000u
-#define KEEPERS_TOLD       3u
+#define KEEPERS_PER_REPLY  3u
 #define CLAIMS_MAX         1024u
 #define CHECKS_MS          100u /* rate limit period for signature checks */
 #define CHECKS_MAX         400u /* per period; about 25 ms of CPU time */
@@ -205,7 +205,7 @@ void hm_lite_leases_set_doubts(struct hm_lite_leases *keeper, const struct hm_id
 
 /* ---- replies to lite clients ---- */
 
-struct told {
+struct reported {
     uint64_t call;
     enum hm_status status;
     struct hm_bytes reason;
@@ -213,15 +213,15 @@ struct told {
     bool committed;
 };
 
-static void tell_lite_host(struct hm_lite_leases *keeper, const struct hm_id *id,
-                           const struct hm_addr *addr, const struct told *told)
+static void notify_client(struct hm_lite_leases *keeper, const struct hm_id *id,
+                          const struct hm_addr *addr, const struct reported *reported)
 {
-    struct hm_peer best[KEEPERS_TOLD];
-    struct hm_address keepers[KEEPERS_TOLD];
-    size_t count = hm_lite_leases_rank(keeper, id, best, KEEPERS_TOLD);
+    struct hm_peer best[KEEPERS_PER_REPLY];
+    struct hm_address keepers[KEEPERS_PER_REPLY];
+    size_t count = hm_lite_leases_rank(keeper, id, best, KEEPERS_PER_REPLY);
     /* Only the recorded keeper accepts a client from a new address, so always list that keeper. */
     const struct hm_lite_leases_entry *entry =
-        told->status == HM_OK ? NULL : find_entry(keeper, id);
+        reported->status == HM_OK ? NULL : find_entry(keeper, id);
     const struct hm_lite_leases_candidate *recorded =
         entry && entry->recorded ? hm_lite_candidate(keeper, &entry->record.keeper) : NULL;
     if (recorded && !HM_FIND(best, count, one, hm_id_equal(&one->id, &recorded->peer.id))) {
@@ -231,28 +231,29 @@ static void tell_lite_host(struct hm_lite_leases *keeper, const struct hm_id *id
         keepers[i].addr = best[i].addr;
     }
     hm_outbox_send(&keeper->outbox, &(struct hm_peer){*id, *addr},
-                   &HM_MSG(keepalive_reply, .call = told->call, .status = (uint16_t)told->status,
-                           .reason = told->reason, .cluster = keeper->cluster,
-                           .challenge = challenge_of(keeper, id, addr, 0), .version = told->version,
-                           .committed = told->committed, .keepers = keepers,
-                           .keepers_count = (uint32_t)count));
+                   &HM_MSG(keepalive_reply, .call = reported->call,
+                           .status = (uint16_t)reported->status, .reason = reported->reason,
+                           .cluster = keeper->cluster,
+                           .challenge = challenge_of(keeper, id, addr, 0),
+                           .version = reported->version, .committed = reported->committed,
+                           .keepers = keepers, .keepers_count = (uint32_t)count));
 }
 
-static void tell_lease(struct hm_lite_leases *keeper, const struct hm_lite_leases_entry *entry,
-                       enum hm_status status, struct hm_bytes reason)
+static void notify_lease(struct hm_lite_leases *keeper, const struct hm_lite_leases_entry *entry,
+                         enum hm_status status, struct hm_bytes reason)
 {
     const struct hm_lease *lease = entry->lease;
     struct hm_version newest = newest_of(keeper, entry);
     if (!lease->call) {
         return; /* the client has never contacted this node */
     }
-    tell_lite_host(
+    notify_client(
         keeper, &entry->id, &lease->lite.addr,
-        &(struct told){.call = lease->call,
-                       .status = status,
-                       .reason = reason,
-                       .version = hm_version_newer(&lease->version, &newest),
-                       .committed = !hm_version_is_newer(&lease->version, &lease->committed)});
+        &(struct reported){.call = lease->call,
+                           .status = status,
+                           .reason = reason,
+                           .version = hm_version_newer(&lease->version, &newest),
+                           .committed = !hm_version_is_newer(&lease->version, &lease->committed)});
 }
 
 /* ---- pushes and log requests ---- */
@@ -273,7 +274,7 @@ static void push_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_entr
                    &(struct hm_effect){.kind = HM_EFFECT_APPLY, .peer.id = entry->id}, &message);
 }
 
-static void submit(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
+static void submit_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
 {
     struct hm_lease *lease = entry->lease;
     HM_LOCAL(hm_arena, arena);
@@ -369,10 +370,10 @@ static struct hm_addr seen_at(const struct hm_lite_leases *keeper, const struct 
 }
 
 /* Updates the lease from a keepalive. Returns true if the consumers must be notified. */
-static bool take_keepalive(struct hm_lite_leases *keeper, hm_ms now,
-                           struct hm_lite_leases_entry *entry, const struct hm_peer *from,
-                           const struct hm_lite_key *key, const struct hm_keepalive *alive,
-                           struct hm_bytes config)
+static bool handle_keepalive(struct hm_lite_leases *keeper, hm_ms now,
+                             struct hm_lite_leases_entry *entry, const struct hm_peer *from,
+                             const struct hm_lite_key *key, const struct hm_keepalive *alive,
+                             struct hm_bytes config)
 {
     struct hm_lease *lease = open_lease(keeper, entry);
     struct hm_lite lite = {.id = entry->id,
@@ -417,16 +418,16 @@ static void refuse_second(struct hm_lite_leases *keeper, const struct hm_peer *s
              "client moved from there, wait; otherwise use a different --name, or pass every "
              "--service to one process",
              name->text, HM_ADDR_TEXT(first));
-    tell_lite_host(
-        keeper, &second->id, &second->addr,
-        &(struct told){.call = call, .status = HM_NAME_TAKEN, .reason = hm_bytes_of_text(reason)});
+    notify_client(keeper, &second->id, &second->addr,
+                  &(struct reported){
+                      .call = call, .status = HM_NAME_TAKEN, .reason = hm_bytes_of_text(reason)});
 }
 
 /* Notifies the previous holder that another process on the device has taken the lease. If the
  * previous holder is still running, it responds with a later version, and the other process is
  * rejected as a duplicate. */
-static void tell_former(struct hm_lite_leases *keeper, const struct hm_lease *lease,
-                        const struct hm_peer *from, const struct hm_keepalive *alive)
+static void notify_former_holder(struct hm_lite_leases *keeper, const struct hm_lease *lease,
+                                 const struct hm_peer *from, const struct hm_keepalive *alive)
 {
     if (!lease || !lease->call || hm_version_is_end(&lease->version) ||
         !hm_version_is_newer(&alive->version, &lease->version) ||
@@ -437,9 +438,9 @@ static void tell_former(struct hm_lite_leases *keeper, const struct hm_lease *le
     if (alive->cluster) {
         refuse_second(keeper, &former, lease->call, &alive->name, &from->addr);
     } else {
-        tell_lite_host(
+        notify_client(
             keeper, &former.id, &former.addr,
-            &(struct told){.call = lease->call, .status = HM_STALE, .version = alive->version});
+            &(struct reported){.call = lease->call, .status = HM_STALE, .version = alive->version});
     }
 }
 
@@ -462,10 +463,10 @@ static enum hm_status keep_lite_host(struct hm_lite_leases *keeper, hm_ms now,
     struct hm_lite_leases_entry *entry = keeper->count - keeper->records < UNRECORDED_MAX
                                              ? find_or_add(keeper, &from->id)
                                              : find_entry(keeper, &from->id);
-    struct told told = {.call = alive->call, .status = HM_FULL};
+    struct reported reported = {.call = alive->call, .status = HM_FULL};
     if (!entry) {
-        told.reason = hm_bytes_of_text("this node has reached its limit of lite clients");
-        tell_lite_host(keeper, &from->id, &from->addr, &told);
+        reported.reason = hm_bytes_of_text("this node has reached its limit of lite clients");
+        notify_client(keeper, &from->id, &from->addr, &reported);
         return HM_FULL;
     }
     if (hm_lite_keepalive_is_second(entry->lease, alive)) {
@@ -474,23 +475,23 @@ static enum hm_status keep_lite_host(struct hm_lite_leases *keeper, hm_ms now,
     }
     struct hm_version newest = newest_of(keeper, entry);
     if (hm_lite_keepalive_is_stale(entry->lease, &newest, alive, config)) {
-        told = (struct told){.call = alive->call, .status = HM_STALE, .version = newest};
+        reported = (struct reported){.call = alive->call, .status = HM_STALE, .version = newest};
         if (entry->lease) {
             entry->lease->lite.addr = from->addr;
         }
-        tell_lite_host(keeper, &from->id, &from->addr, &told);
+        notify_client(keeper, &from->id, &from->addr, &reported);
         forget_if_unused(keeper, entry);
         return HM_STALE;
     }
-    tell_former(keeper, entry->lease, from, alive);
+    notify_former_holder(keeper, entry->lease, from, alive);
     const char *lack = what_it_lacks(entry, alive);
-    if (take_keepalive(keeper, now, entry, from, key, alive, config) && !alive->withdraw) {
+    if (handle_keepalive(keeper, now, entry, from, key, alive, config) && !alive->withdraw) {
         push_lease(keeper, entry);
     }
     if (alive->withdraw) {
         end_lease(keeper, now, entry, true);
     }
-    tell_lease(keeper, entry, HM_OK, hm_bytes_of_text(lack));
+    notify_lease(keeper, entry, HM_OK, hm_bytes_of_text(lack));
     return HM_OK;
 }
 
@@ -511,7 +512,7 @@ static struct hm_addr address_of(const struct hm_lite_leases *keeper,
  * is reached. The limit keeps a flood from starving the node or its existing clients. */
 static enum hm_status check_signature(struct hm_lite_leases *keeper, hm_ms now,
                                       const struct hm_id *id, const struct hm_message *message,
-                                      const struct hm_letter *letter)
+                                      const struct hm_endorsement *endorsement)
 {
     struct hm_lite_leases_entry *entry = find_entry(keeper, id);
     bool is_due = entry && entry->recorded && now >= entry->check_at;
@@ -526,9 +527,9 @@ static enum hm_status check_signature(struct hm_lite_leases *keeper, hm_ms now,
     if (is_due) {
         entry->check_at = now + CHECK_AGAIN_MS;
     }
-    struct hm_letter wanted = hm_endorsement_of_keepalive(message);
-    wanted.signer = letter ? letter->signer : wanted.signer;
-    wanted.signature = letter ? letter->signature : wanted.signature;
+    struct hm_endorsement wanted = hm_endorsement_of_keepalive(message);
+    wanted.signer = endorsement ? endorsement->signer : wanted.signer;
+    wanted.signature = endorsement ? endorsement->signature : wanted.signature;
     struct hm_id signer = hm_endorsement_signer(&wanted);
     /* The ID contains only 96 bits of the key's hash, so the whole key must match the log. */
     bool is_own_key = hm_id_fits(id, &signer) &&
@@ -550,13 +551,13 @@ static bool is_outweighed(const struct hm_lite_leases_entry *entry, hm_ms now,
 
 enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
                                     const struct hm_peer *from, const struct hm_message *message,
-                                    const struct hm_letter *letter)
+                                    const struct hm_endorsement *endorsement)
 {
     if (message->kind != HM_MSG_keepalive) {
         return HM_BAD_ARGUMENT;
     }
     const struct hm_keepalive *alive = &message->keepalive;
-    struct told told = {.call = alive->call, .status = HM_OK};
+    struct reported reported = {.call = alive->call, .status = HM_OK};
     HM_LOCAL(hm_buf, config);
     struct hm_addr seen = seen_at(keeper, &from->addr);
     const char *problem = hm_lite_keepalive_read(alive, &seen, &config);
@@ -569,37 +570,39 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
     bool has_moved = is_elsewhere && has_challenge(keeper, &from->id, &at, alive);
     char reason[128];
     if (problem) {
-        told.status = HM_BAD_ARGUMENT;
-        told.reason = hm_bytes_of_text(problem);
+        reported.status = HM_BAD_ARGUMENT;
+        reported.reason = hm_bytes_of_text(problem);
     } else if (alive->cluster && alive->cluster != keeper->cluster) {
-        told.status = HM_WRONG_CLUSTER;
+        reported.status = HM_WRONG_CLUSTER;
         snprintf(reason, sizeof reason,
                  "the lite client belongs to cluster %016llx, but this is cluster %016llx",
                  (unsigned long long)alive->cluster, (unsigned long long)keeper->cluster);
-        told.reason = hm_bytes_of_text(reason);
+        reported.reason = hm_bytes_of_text(reason);
     } else if (!hm_lite_candidate(keeper, &keeper->self)) {
-        told.status = HM_NOT_LEADER;
+        reported.status = HM_NOT_LEADER;
     } else if (is_elsewhere && !entry->lease &&
                (hm_lite_candidate(keeper, &entry->record.keeper) ||
                 !hm_lite_is_ours(keeper, entry))) {
-        told.status = HM_NOT_READY; /* the client tries other nodes to find its keeper */
+        reported.status = HM_NOT_READY; /* the client tries other nodes to find its keeper */
     } else if (has_moved && hm_lite_keepalive_is_repeated(entry->lease, alive)) {
         return HM_REPLAYED; /* no reply: the real client sends its next keepalive */
     } else if (!has_moved && !has_challenge(keeper, &from->id, &from->addr, alive)) {
-        told.status = HM_REPLAYED;
+        reported.status = HM_REPLAYED;
     } else if (is_elsewhere && !has_moved) {
         refuse_second(keeper, from, alive->call, &alive->name, &at);
         return HM_NAME_TAKEN;
     } else if (hm_lite_id_has_key(&from->id)) {
-        told.status = check_signature(keeper, now, &from->id, message, letter);
-        told.reason = hm_bytes_of_text("the keepalive is not signed with this lite client's key");
+        reported.status = check_signature(keeper, now, &from->id, message, endorsement);
+        reported.reason =
+            hm_bytes_of_text("the keepalive is not signed with this lite client's key");
     }
-    enum hm_status status = told.status;
+    enum hm_status status = reported.status;
     if (status == HM_OK) {
-        struct hm_lite_key key = hm_lite_key_of(letter ? letter->signer : (struct hm_bytes){0});
+        struct hm_lite_key key =
+            hm_lite_key_of(endorsement ? endorsement->signer : (struct hm_bytes){0});
         status = keep_lite_host(keeper, now, from, &key, alive, hm_buf_view(&config));
     } else if (status != HM_BUSY) {
-        tell_lite_host(keeper, &from->id, &from->addr, &told);
+        notify_client(keeper, &from->id, &from->addr, &reported);
     }
     check_entries(keeper, now);
     return status;
@@ -618,13 +621,13 @@ void hm_lite_leases_recorded(struct hm_lite_leases *keeper, hm_ms now, const str
     keeper->records += !entry->recorded;
     entry->recorded = true;
     entry->record = *lite;
-    if (lease && lease->is_borrowed && !lease->call && !hm_version_is_end(&lease->version)) {
+    if (lease && lease->is_unverified && !lease->call && !hm_version_is_end(&lease->version)) {
         free_lease(keeper, entry); /* adopt it again from the verified record */
     } else if (lease && hm_id_equal(&lite->keeper, &keeper->self)) {
         bool news = hm_version_is_newer(version, &lease->committed);
         lease->committed = hm_version_newer(&lease->committed, version);
         if (news && !hm_version_is_end(&lease->version)) {
-            tell_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
+            notify_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
         }
     } else if (lease && !lease->submitted && lease->submit_at == HM_NEVER) {
         free_lease(keeper, entry); /* the log records another keeper now */
@@ -654,7 +657,7 @@ void hm_lite_leases_gone(struct hm_lite_leases *keeper, hm_ms now, const struct 
     entry->braked = false;
     entry->wanted = false;
     if (lease && hm_version_is_end(&lease->version)) {
-        tell_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
+        notify_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
         free_lease(keeper, entry);
     } else if (lease && withdrew && hm_version_is_same(&lease->version, &lease->committed)) {
         free_lease(keeper, entry);     /* the lite host withdrew the version that this lease has */
@@ -691,7 +694,7 @@ void hm_lite_leases_pushed(struct hm_lite_leases *keeper, hm_ms now,
     if (hm_version_is_end(&state->version)) {
         /* The previous keeper, unaware of this lease, pushed a removal. The client must send a
          * new version. */
-        tell_lease(keeper, entry, HM_STALE, (struct hm_bytes){0});
+        notify_lease(keeper, entry, HM_STALE, (struct hm_bytes){0});
     } else if (!lease->submitted && !stays_ours(keeper, entry)) {
         free_lease(keeper, entry);
         forget_if_unused(keeper, entry);
@@ -713,7 +716,7 @@ void hm_lite_leases_adopt(struct hm_lite_leases *keeper, hm_ms now,
     lease->config = hm_bytes_copy(state->config);
     lease->expires_at = now + lease->lite.lease_ms;
     set_due(keeper, lease->expires_at);
-    lease->is_borrowed = committed == NULL;
+    lease->is_unverified = committed == NULL;
     if (committed && hm_id_equal(&entry->record.keeper, &keeper->self)) {
         lease->committed = *committed;
     }
@@ -729,7 +732,7 @@ static void refuse_lite_host(struct hm_lite_leases *keeper, struct hm_lite_lease
                              enum hm_status status, struct hm_bytes reason)
 {
     if (!hm_version_is_end(&entry->lease->version)) {
-        tell_lease(keeper, entry, status, reason);
+        notify_lease(keeper, entry, status, reason);
     }
     free_lease(keeper, entry);
     review_entry(keeper, entry); /* the voter may be behind: is this node still responsible? */
@@ -758,7 +761,7 @@ void hm_lite_leases_submitted(struct hm_lite_leases *keeper, hm_ms now, const st
             break;
         }
         lease->committed = hm_version_newer(&lease->committed, version);
-        tell_lease(keeper, entry, HM_OK, reason);
+        notify_lease(keeper, entry, HM_OK, reason);
         break;
     case HM_STALE:
     case HM_NAME_TAKEN:
@@ -826,7 +829,7 @@ static void tick_lease(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_
         push_end(keeper, now, entry, too_many);
     }
     if (now >= lease->submit_at) {
-        submit(keeper, entry);
+        submit_lease(keeper, entry);
     }
     set_due(keeper, lease->submit_at);
     set_due(keeper, lease->push_at);

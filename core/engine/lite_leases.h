@@ -51,10 +51,10 @@ struct hm_lease {
     /* Number of the last keepalive, or 0 if none was received. A keepalive with this number or a
      * lower one is a duplicate and does not extend the lease. */
     uint64_t call;
-    hm_ms expires_at; /* expiry time of a live lease */
-    bool is_borrowed; /* adopted from unverified records */
-    bool withdrawn;   /* the client deregistered */
-    bool held;        /* mass expiry: pushing the removal is delayed */
+    hm_ms expires_at;   /* expiry time of a live lease */
+    bool is_unverified; /* adopted from unverified records */
+    bool withdrawn;     /* the client deregistered */
+    bool held;          /* mass expiry: pushing the removal is delayed */
     /* When to push the removal, unless the log responds first. HM_NEVER if the lease is live or
      * the removal was pushed. */
     hm_ms push_at;
@@ -119,13 +119,13 @@ void hm_lite_leases_set_candidates(struct hm_lite_leases *keeper, hm_ms now,
 void hm_lite_leases_set_doubts(struct hm_lite_leases *keeper, const struct hm_id *ids,
                                size_t count);
 
-/* Handles a keepalive. `letter` is the signature that follows it, or NULL. Returns HM_OK if this
- * node now holds the lease, HM_BUSY if the signature rate limit dropped the keepalive, and
+/* Handles a keepalive. `endorsement` is the signature that follows it, or NULL. Returns HM_OK if
+ * this node now holds the lease, HM_BUSY if the signature rate limit dropped the keepalive, and
  * HM_BAD_ARGUMENT for an invalid or unexpected message. Other errors are also sent to the
  * client. */
 enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
                                     const struct hm_peer *from, const struct hm_message *message,
-                                    const struct hm_letter *letter);
+                                    const struct hm_endorsement *endorsement);
 
 /* Reports that the log committed a lite client's record. `version_of` must already return the
  * new version. */

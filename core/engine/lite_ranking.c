@@ -13,7 +13,7 @@ const struct hm_lite_leases_candidate *hm_lite_candidate(const struct hm_lite_le
                    hm_id_equal(&candidate->peer.id, id));
 }
 
-static uint64_t score(const struct hm_id *lite, const struct hm_id *who)
+static uint64_t rendezvous_score(const struct hm_id *lite, const struct hm_id *who)
 {
     return hm_hash_id(hm_hash_id(0, lite), who);
 }
@@ -35,7 +35,7 @@ size_t hm_lite_leases_rank(const struct hm_lite_leases *keeper, const struct hm_
     size_t count = 0;
     HM_ASSERT(most <= HM_LITE_LEASES_RANKED_MAX);
     HM_EACH(keeper->candidates, keeper->candidate_count, one) {
-        struct rank rank = {one->doubtful, score(lite, &one->peer.id)};
+        struct rank rank = {one->doubtful, rendezvous_score(lite, &one->peer.id)};
         size_t at = count;
         while (at > 0 && comes_before(&rank, &ranks[at - 1])) {
             at--;
@@ -62,7 +62,7 @@ bool hm_lite_is_ours(const struct hm_lite_leases *keeper, const struct hm_lite_l
     const struct hm_id *best = NULL;
     for (size_t i = 0; i < keeper->candidate_count; i++) {
         const struct hm_id *id = &keeper->candidates[i].peer.id;
-        if (!best || score(&entry->id, id) > score(&entry->id, best)) {
+        if (!best || rendezvous_score(&entry->id, id) > rendezvous_score(&entry->id, best)) {
             best = id;
         }
     }

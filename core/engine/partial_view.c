@@ -5,19 +5,19 @@
 
 #include <string.h>
 
-#define PATIENCE_MS  20u   /* before the first request: removals come in batches */
-#define ANSWER_MS    100u  /* between requests */
-#define TRIES        4u    /* requests before HM_PARTIAL_VIEW_LOST */
-#define LOST_MS      1000u /* between requests after that */
-#define TOLD_MAX     32u
-#define EXTENT_SHIFT 56u  /* converts a distance to 1/256 of the ring */
-#define PEERS_FULL   192u /* above the capacity of all sides: drop unused peers */
+#define EXTRA_WAIT_MS 20u   /* before the first request: removals come in batches */
+#define ANSWER_MS     100u  /* between requests */
+#define TRIES         4u    /* requests before HM_PARTIAL_VIEW_LOST */
+#define LOST_MS       1000u /* between requests after that */
+#define REPLIES_MAX   32u
+#define EXTENT_SHIFT  56u  /* converts a distance to 1/256 of the ring */
+#define PEERS_FULL    192u /* above the capacity of all sides: drop unused peers */
 
 void hm_partial_view_init(struct hm_partial_view *slice,
                           const struct hm_partial_view_config *config, uint64_t seed)
 {
     *slice = (struct hm_partial_view){
-        .config = *config, .self_hash = hm_ring_hash(&config->self), .ask_at = HM_NEVER};
+        .config = *config, .self_hash = hm_ring_hash(&config->self), .request_at = HM_NEVER};
     if (slice->config.rings == 0) {
         slice->config.rings = HM_RINGS_DEFAULT;
     }
@@ -30,7 +30,7 @@ void hm_partial_view_fini(struct hm_partial_view *slice)
 {
     hm_free(slice->peers);
     hm_free(slice->sides);
-    hm_free(slice->told);
+    hm_free(slice->reported);
     hm_outbox_fini(&slice->outbox);
     *slice = (struct hm_partial_view){0};
 }
@@ -93,22 +93,22 @@ static void drop_unused_peers(struct hm_partial_view *slice)
 /* ---- sides ---- */
 
 /* The distance from this node to another on the ring of a side, in its direction. */
-static uint64_t distance(const struct hm_partial_view *slice, uint32_t side, uint64_t hash)
+static uint64_t ring_distance(const struct hm_partial_view *slice, uint32_t side, uint64_t hash)
 {
-    uint64_t from = hm_ring_place(side / 2, slice->self_hash);
-    uint64_t to = hm_ring_place(side / 2, hash);
+    uint64_t from = hm_ring_position(side / 2, slice->self_hash);
+    uint64_t to = hm_ring_position(side / 2, hash);
     return side % 2 == 0 ? to - from : from - to;
 }
 
 static bool is_nearer(const struct hm_partial_view *slice, uint32_t side, const struct hm_id *id,
                       uint64_t hash, const struct hm_peer *other)
 {
-    uint64_t here = distance(slice, side, hash);
-    uint64_t there = distance(slice, side, hm_ring_hash(&other->id));
+    uint64_t here = ring_distance(slice, side, hash);
+    uint64_t there = ring_distance(slice, side, hm_ring_hash(&other->id));
     return here != there ? here < there : (hm_id_compare(id, &other->id) < 0) == (side % 2 == 0);
 }
 
-static uint64_t wanted(const struct hm_partial_view *slice)
+static uint64_t wanted_count(const struct hm_partial_view *slice)
 {
     return hm_min(slice->others, HM_RINGS_DEPTH);
 }
@@ -120,15 +120,15 @@ static bool is_beyond(const struct hm_partial_view *slice, uint32_t number, cons
 {
     const struct hm_partial_view_side *side = &slice->sides[number];
     return side->known == HM_RINGS_DEPTH &&
-           (distance(slice, number, hash) >> EXTENT_SHIFT > side->extent ||
+           (ring_distance(slice, number, hash) >> EXTENT_SHIFT > side->extent ||
             !is_nearer(slice, number, id, hash, &slice->peers[side->peers[HM_RINGS_DEPTH - 1]]));
 }
 
 /* Inserts a peer into one side if it is near enough, and returns true if so. `closed` means that
  * no unknown member lies between the last known member and the peer, so the peer may be
  * appended. */
-static bool place_on_ring(struct hm_partial_view *slice, uint32_t number,
-                          const struct hm_peer *peer, uint64_t hash, bool closed)
+static bool insert_on_ring(struct hm_partial_view *slice, uint32_t number,
+                           const struct hm_peer *peer, uint64_t hash, bool closed)
 {
     struct hm_partial_view_side *side = &slice->sides[number];
     uint8_t at = 0;
@@ -154,18 +154,18 @@ static bool place_on_ring(struct hm_partial_view *slice, uint32_t number,
     }
     side->peers[at] = kept;
     const struct hm_peer *last = &slice->peers[side->peers[side->known - 1]];
-    side->extent = (uint8_t)(distance(slice, number, hm_ring_hash(&last->id)) >> EXTENT_SHIFT);
+    side->extent = (uint8_t)(ring_distance(slice, number, hm_ring_hash(&last->id)) >> EXTENT_SHIFT);
     return true;
 }
 
 static void plan_request(struct hm_partial_view *slice, hm_ms now)
 {
     if (hm_partial_view_is_whole(slice)) {
-        slice->ask_at = HM_NEVER;
+        slice->request_at = HM_NEVER;
         slice->tries = 0;
-    } else if (slice->ask_at == HM_NEVER) {
+    } else if (slice->request_at == HM_NEVER) {
         slice->tries = 0;
-        slice->ask_at = now + PATIENCE_MS + hm_random_below(&slice->random, PATIENCE_MS);
+        slice->request_at = now + EXTRA_WAIT_MS + hm_random_below(&slice->random, EXTRA_WAIT_MS);
     }
 }
 
@@ -190,8 +190,8 @@ static void check_slice(const struct hm_partial_view *slice)
 {
     uint32_t stands = (uint32_t)HM_SUM(slice->sides, side_count(slice), one, one->known);
     HM_ASSERT(slice->count <= stands); /* each peer is on at least one side */
-    HM_ASSERT(slice->told_count <= TOLD_MAX);
-    HM_ASSERT(hm_partial_view_is_whole(slice) == (slice->ask_at == HM_NEVER));
+    HM_ASSERT(slice->reported_count <= REPLIES_MAX);
+    HM_ASSERT(hm_partial_view_is_whole(slice) == (slice->request_at == HM_NEVER));
     for (size_t i = 0; i < hm_check_count(side_count(slice)); i++) {
         check_side(slice, (uint32_t)hm_check_at(side_count(slice), slice->position, i));
     }
@@ -204,18 +204,18 @@ void hm_partial_view_start(struct hm_partial_view *slice, hm_ms now, uint64_t po
         slice->sides[side] = (struct hm_partial_view_side){0};
     }
     slice->count = 0;
-    slice->told_count = 0;
+    slice->reported_count = 0;
     slice->started = true;
     slice->position = position;
     slice->others = others;
-    slice->ask_at = HM_NEVER;
+    slice->request_at = HM_NEVER;
     for (size_t i = 0; whole && i < count; i++) {
         uint64_t hash = hm_ring_hash(&peers[i].id);
         if (hm_id_equal(&peers[i].id, &slice->config.self)) {
             continue;
         }
         for (uint32_t side = 0; side < side_count(slice); side++) {
-            place_on_ring(slice, side, &peers[i], hash, true);
+            insert_on_ring(slice, side, &peers[i], hash, true);
         }
         if (slice->count >= PEERS_FULL) {
             drop_unused_peers(slice);
@@ -238,7 +238,7 @@ bool hm_partial_view_join(struct hm_partial_view *slice, hm_ms now, const struct
     for (uint32_t side = 0; side < side_count(slice); side++) {
         /* All members are known on this side, so a new one can be appended. */
         bool closed = slice->sides[side].known == slice->others;
-        changed = place_on_ring(slice, side, peer, hash, closed) || changed;
+        changed = insert_on_ring(slice, side, peer, hash, closed) || changed;
     }
     slice->others++;
     if (changed) {
@@ -290,20 +290,20 @@ bool hm_partial_view_move(struct hm_partial_view *slice, const struct hm_peer *p
 /* Appends the members in a response to their side, provided that the response comes from the
  * farthest known member and is in ring order. */
 static bool add_followers(struct hm_partial_view *slice,
-                          const struct hm_partial_view_on_reply *told)
+                          const struct hm_partial_view_on_reply *reported)
 {
-    struct hm_partial_view_side *side = &slice->sides[told->side];
+    struct hm_partial_view_side *side = &slice->sides[reported->side];
     bool changed = false;
     if (side->known == 0 ||
-        !hm_id_equal(&slice->peers[side->peers[side->known - 1]].id, &told->after)) {
+        !hm_id_equal(&slice->peers[side->peers[side->known - 1]].id, &reported->after)) {
         return false;
     }
-    for (uint8_t i = 0; i < told->count && side->known < wanted(slice); i++) {
-        uint64_t hash = hm_ring_hash(&told->peers[i].id);
-        if (hm_id_equal(&told->peers[i].id, &slice->config.self) ||
-            is_nearer(slice, told->side, &told->peers[i].id, hash,
+    for (uint8_t i = 0; i < reported->count && side->known < wanted_count(slice); i++) {
+        uint64_t hash = hm_ring_hash(&reported->peers[i].id);
+        if (hm_id_equal(&reported->peers[i].id, &slice->config.self) ||
+            is_nearer(slice, reported->side, &reported->peers[i].id, hash,
                       &slice->peers[side->peers[side->known - 1]]) ||
-            !place_on_ring(slice, told->side, &told->peers[i], hash, true)) {
+            !insert_on_ring(slice, reported->side, &reported->peers[i], hash, true)) {
             break;
         }
         changed = true;
@@ -318,16 +318,16 @@ bool hm_partial_view_reach(struct hm_partial_view *slice, hm_ms now, uint64_t po
         return false; /* a late duplicate from the other feed */
     }
     slice->position = position;
-    for (uint8_t i = slice->told_count; i > 0; i--) {
-        struct hm_partial_view_on_reply told = slice->told[i - 1];
-        if (told.position <= position) {
-            slice->told[i - 1] = slice->told[--slice->told_count];
-            changed = (told.position == position && add_followers(slice, &told)) || changed;
+    for (uint8_t i = slice->reported_count; i > 0; i--) {
+        struct hm_partial_view_on_reply reported = slice->reported[i - 1];
+        if (reported.position <= position) {
+            slice->reported[i - 1] = slice->reported[--slice->reported_count];
+            changed = (reported.position == position && add_followers(slice, &reported)) || changed;
         }
     }
-    if (slice->told && slice->told_count == 0) {
-        hm_free(slice->told);
-        slice->told = NULL;
+    if (slice->reported && slice->reported_count == 0) {
+        hm_free(slice->reported);
+        slice->reported = NULL;
     }
     if (changed) {
         plan_request(slice, now);
@@ -339,55 +339,56 @@ bool hm_partial_view_reach(struct hm_partial_view *slice, hm_ms now, uint64_t po
 bool hm_partial_view_input(struct hm_partial_view *slice, hm_ms now, const struct hm_peer *from,
                            const struct hm_message *message)
 {
-    const struct hm_slice_tell *tell = &message->slice_tell;
-    if (message->kind != HM_MSG_slice_tell || !slice->started ||
+    const struct hm_neighbors_reply *tell = &message->neighbors_reply;
+    if (message->kind != HM_MSG_neighbors_reply || !slice->started ||
         tell->ring >= slice->config.rings || tell->position < slice->position) {
         return false; /* a stale response; the request will be retried */
     }
-    struct hm_partial_view_on_reply told = {.position = tell->position,
-                                            .side = (uint8_t)(2 * tell->ring + !tell->forward),
-                                            .after = from->id};
-    for (uint32_t i = 0; i < tell->members_count && told.count < HM_RINGS_DEPTH; i++) {
-        told.peers[told.count++] = (struct hm_peer){tell->members[i].id, tell->members[i].addr};
+    struct hm_partial_view_on_reply reported = {.position = tell->position,
+                                                .side = (uint8_t)(2 * tell->ring + !tell->forward),
+                                                .after = from->id};
+    for (uint32_t i = 0; i < tell->members_count && reported.count < HM_RINGS_DEPTH; i++) {
+        reported.peers[reported.count++] =
+            (struct hm_peer){tell->members[i].id, tell->members[i].addr};
     }
-    if (told.position > slice->position) {
-        if (slice->told_count < TOLD_MAX) {
-            slice->told =
-                hm_resize(slice->told, (size_t)slice->told_count + 1, sizeof *slice->told);
-            slice->told[slice->told_count++] = told;
+    if (reported.position > slice->position) {
+        if (slice->reported_count < REPLIES_MAX) {
+            slice->reported = hm_resize(slice->reported, (size_t)slice->reported_count + 1,
+                                        sizeof *slice->reported);
+            slice->reported[slice->reported_count++] = reported;
         }
         return false;
     }
-    bool changed = add_followers(slice, &told);
+    bool changed = add_followers(slice, &reported);
     plan_request(slice, now);
     check_slice(slice);
     return changed;
 }
 
-static void ask_for_neighbour(struct hm_partial_view *slice, uint32_t number)
+static void request_neighbors(struct hm_partial_view *slice, uint32_t number)
 {
     const struct hm_partial_view_side *side = &slice->sides[number];
     hm_outbox_send(&slice->outbox, &slice->peers[side->peers[side->known - 1]],
-                   &HM_MSG(slice_ask, .ring = (uint8_t)(number / 2), .forward = number % 2 == 0,
-                           .position = slice->position));
+                   &HM_MSG(neighbors_query, .ring = (uint8_t)(number / 2),
+                           .forward = number % 2 == 0, .position = slice->position));
 }
 
 void hm_partial_view_tick(struct hm_partial_view *slice, hm_ms now)
 {
-    if (now < slice->ask_at) {
+    if (now < slice->request_at) {
         return;
     }
     bool lost = slice->tries >= TRIES;
     for (uint32_t side = 0; side < side_count(slice); side++) {
         uint8_t known = slice->sides[side].known;
-        lost = lost || (known == 0 && wanted(slice) > 0);
-        if (known > 0 && known < wanted(slice)) {
-            ask_for_neighbour(slice, side);
+        lost = lost || (known == 0 && wanted_count(slice) > 0);
+        if (known > 0 && known < wanted_count(slice)) {
+            request_neighbors(slice, side);
         }
     }
     hm_ms wait = lost ? LOST_MS : ANSWER_MS;
     slice->tries++;
-    slice->ask_at = now + wait / 2 + hm_random_below(&slice->random, wait);
+    slice->request_at = now + wait / 2 + hm_random_below(&slice->random, wait);
     if (lost) {
         hm_outbox_notify(&slice->outbox, HM_PARTIAL_VIEW_LOST, NULL, slice->position);
     }
@@ -395,7 +396,7 @@ void hm_partial_view_tick(struct hm_partial_view *slice, hm_ms now)
 
 hm_ms hm_partial_view_deadline(const struct hm_partial_view *slice)
 {
-    return slice->ask_at;
+    return slice->request_at;
 }
 
 /* ---- queries ---- */
@@ -458,9 +459,9 @@ bool hm_partial_view_holds(const struct hm_partial_view *slice, const struct hm_
     if (find_member(slice, id) < slice->count) {
         return true;
     }
-    for (uint8_t i = 0; i < slice->told_count; i++) {
-        for (uint8_t j = 0; j < slice->told[i].count; j++) {
-            if (hm_id_equal(&slice->told[i].peers[j].id, id)) {
+    for (uint8_t i = 0; i < slice->reported_count; i++) {
+        for (uint8_t j = 0; j < slice->reported[i].count; j++) {
+            if (hm_id_equal(&slice->reported[i].peers[j].id, id)) {
                 return true;
             }
         }
@@ -470,5 +471,5 @@ bool hm_partial_view_holds(const struct hm_partial_view *slice, const struct hm_
 
 bool hm_partial_view_is_whole(const struct hm_partial_view *slice)
 {
-    return !HM_FIND(slice->sides, side_count(slice), side, side->known < wanted(slice));
+    return !HM_FIND(slice->sides, side_count(slice), side, side->known < wanted_count(slice));
 }

@@ -16,7 +16,7 @@
  * C. A ignores a member that joins at 40, which is too far away on both sides. A node thus
  * stores 4 members per ring, regardless of the cluster size.
  *
- * SEND: slice_ask. NOTIFY: enum hm_partial_view_notice. */
+ * SEND: neighbors_query. NOTIFY: enum hm_partial_view_notice. */
 #pragma once
 
 #include "core/engine/effect.h"
@@ -40,7 +40,7 @@ struct hm_partial_view_side {
     uint8_t extent;                /* distance to the farthest peer, in 1/256 of the ring */
 };
 
-/* A slice_tell from a later feed position, deferred until this node reaches that position. */
+/* A neighbors_reply from a later feed position, deferred until this node reaches that position. */
 struct hm_partial_view_on_reply {
     uint64_t position;
     uint8_t side;
@@ -60,11 +60,11 @@ struct hm_partial_view {
     uint8_t count;
     uint8_t capacity;
     bool started;
-    uint8_t told_count;
+    uint8_t reported_count;
     uint32_t tries;                     /* requests since the slice was last complete */
     struct hm_partial_view_side *sides; /* 2 * ring: forward; 2 * ring + 1: backward */
-    struct hm_partial_view_on_reply *told;
-    hm_ms ask_at; /* next request; HM_NEVER exactly if nothing is missing */
+    struct hm_partial_view_on_reply *reported;
+    hm_ms request_at; /* next request; HM_NEVER exactly if nothing is missing */
 };
 
 void hm_partial_view_init(struct hm_partial_view *slice,
@@ -87,7 +87,7 @@ bool hm_partial_view_move(struct hm_partial_view *slice, const struct hm_peer *p
  * then. Returns true if the slice changed. */
 bool hm_partial_view_reach(struct hm_partial_view *slice, hm_ms now, uint64_t position);
 
-/* Handles a slice_tell. Returns true if the slice changed. A response that does not extend the
+/* Handles a neighbors_reply. Returns true if the slice changed. A response that does not extend the
  * known members is ignored. */
 bool hm_partial_view_input(struct hm_partial_view *slice, hm_ms now, const struct hm_peer *from,
                            const struct hm_message *message);

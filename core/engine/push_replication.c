@@ -66,7 +66,7 @@ static void try_target(struct hm_pusher *push, hm_ms now, struct hm_push_target 
 
 /* Returns true if the target counts toward the fanout: it is a remote node and is not
  * unresponsive. */
-static bool counts(const struct hm_pusher *push, const struct hm_push_target *target)
+static bool counts_toward_fanout(const struct hm_pusher *push, const struct hm_push_target *target)
 {
     return !is_self(target) && (has_it(push, target) || target->tries <= TRIES_TO_WIDEN);
 }
@@ -78,12 +78,12 @@ static void widen_reach(struct hm_pusher *push, hm_ms now, uint32_t role)
     size_t fine = 0;
     size_t left_out = 0;
     fine += HM_SUM(push->targets, push->count, target,
-                   target->reached && (target->roles & role) && counts(push, target));
+                   target->reached && (target->roles & role) && counts_toward_fanout(push, target));
     HM_EACH(push->targets, push->count, target) {
         bool wanted = (target->roles & role) && (fine < push->config.fanout || is_self(target));
         if (wanted && !target->reached) {
             target->reached = true;
-            fine += counts(push, target);
+            fine += counts_toward_fanout(push, target);
             try_target(push, now, target);
         }
         left_out += (target->roles & role) && !target->reached;

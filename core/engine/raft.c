@@ -8,7 +8,7 @@
  * far. */
 #define TERM_STEP (UINT64_C(1) << 32)
 
-static uint32_t clamp(uint32_t value, uint32_t preset, uint32_t most)
+static uint32_t clamp_value(uint32_t value, uint32_t preset, uint32_t most)
 {
     value = value ? value : preset;
     return hm_min(value, most);
@@ -19,9 +19,9 @@ struct hm_raft *hm_raft_new(const struct hm_raft_config *config, hm_ms now)
     struct hm_raft *raft = hm_alloc(1, sizeof *raft);
     raft->config = *config;
     raft_default_times(&raft->config);
-    raft->config.batch_entries_max = clamp(config->batch_entries_max, 1024, 4096);
-    raft->config.batch_bytes_max = clamp(config->batch_bytes_max, 1u << 20, 4u << 20);
-    raft->config.inflight_max = clamp(config->inflight_max, 64, 1024);
+    raft->config.batch_entries_max = clamp_value(config->batch_entries_max, 1024, 4096);
+    raft->config.batch_bytes_max = clamp_value(config->batch_bytes_max, 1u << 20, 4u << 20);
+    raft->config.inflight_max = clamp_value(config->inflight_max, 64, 1024);
     raft->config.queue_bytes_max = config->queue_bytes_max ? config->queue_bytes_max : 16u << 20;
     hm_random_init(&raft->random, config->seed);
     raft->now = now;
@@ -50,7 +50,7 @@ void hm_raft_free(struct hm_raft *raft)
     hm_free(raft);
 }
 
-static void found(struct hm_raft *raft, const struct hm_voter *voters, uint32_t count)
+static void bootstrap_log(struct hm_raft *raft, const struct hm_voter *voters, uint32_t count)
 {
     struct hm_message message =
         HM_MSG(log_voters, .voters = (struct hm_voter *)voters, .voters_count = count);
@@ -82,7 +82,7 @@ enum hm_status hm_raft_bootstrap(struct hm_raft *raft, hm_ms now)
         return HM_EXISTS;
     }
     raft->vote = self.id;
-    found(raft, &self, 1);
+    bootstrap_log(raft, &self, 1);
     return HM_OK;
 }
 
@@ -101,7 +101,7 @@ enum hm_status hm_raft_bootstrap_with(struct hm_raft *raft, hm_ms now, uint64_t 
     }
     raft_step_down(raft, raft->term + 1); /* a new term: no leader and no vote */
     raft->generation = generation;
-    found(raft, voters, (uint32_t)count);
+    bootstrap_log(raft, voters, (uint32_t)count);
     if (count > 1 && hm_id_equal(&voters[0].id, &raft->config.self.id)) {
         /* There is no leader yet, so campaign as soon as the others have bootstrapped too. */
         raft->election_at = raft->now + raft->config.heartbeat_ms;
@@ -133,12 +133,12 @@ void raft_voters_applied(struct hm_raft *raft, uint64_t index)
         raft_step_down(raft, raft->term);
     }
     raft->removed_index = index;
-    raft_tell_removed(raft);
+    raft_notify_removed(raft);
 }
 
 /* The commit index must be durable first. Otherwise a restarted node would consider its removal
  * uncommitted and campaign again. */
-void raft_tell_removed(struct hm_raft *raft)
+void raft_notify_removed(struct hm_raft *raft)
 {
     uint64_t index = raft->removed_index;
     if (index == 0 || raft->failed || raft->durable_index < index) {
@@ -278,8 +278,8 @@ static bool is_term_possible(const struct hm_raft *raft, const struct hm_message
     return message->append.term <= hm_min(most, RAFT_NUMBER_MAX);
 }
 
-static enum hm_status dispatch(struct hm_raft *raft, const struct hm_peer *from,
-                               const struct hm_message *message)
+static enum hm_status dispatch_message(struct hm_raft *raft, const struct hm_peer *from,
+                                       const struct hm_message *message)
 {
     uint32_t log = raft->config.log;
     if (!is_term_possible(raft, message)) {
@@ -336,7 +336,7 @@ enum hm_status hm_raft_input(struct hm_raft *raft, hm_ms now, const struct hm_pe
         return HM_IO;
     }
     enum hm_status status =
-        is_of_generation(raft, from, message) ? dispatch(raft, from, message) : HM_OK;
+        is_of_generation(raft, from, message) ? dispatch_message(raft, from, message) : HM_OK;
     raft_save_hard(raft);
     raft_check(raft);
     return status;
@@ -346,20 +346,20 @@ static void tick_leader(struct hm_raft *raft)
 {
     if (!hm_id_is_none(&raft->transfer_to) && raft->now >= raft->transfer_until) {
         raft->transfer_to = (struct hm_id){{0}};
-        raft->transfer_told = false;
+        raft->transfer_sent = false;
     }
     if (raft->now < raft->heartbeat_at) {
         return;
     }
-    hm_ms heard = raft_quorum_heard(raft, raft->now);
+    hm_ms heard = raft_quorum_contact_time(raft, raft->now);
     if (heard + raft_silence_ms(raft) <= raft->now) {
         raft_step_down(raft, raft->term); /* quorum check (dissertation, 6.2) */
         return;
     }
-    raft_note_gap(raft, heard - raft->quorum_heard);
-    raft->quorum_heard = heard;
+    raft_note_gap(raft, heard - raft->quorum_contact_at);
+    raft->quorum_contact_at = heard;
     raft->heartbeat_at = raft->now + raft->config.heartbeat_ms;
-    raft->asked_to_serve = false;
+    raft->snapshot_requested = false;
     raft_peers_sync(raft);
     HM_EACH(raft->peers, raft->peers_count, peer) {
         peer->heartbeat_due = true;
@@ -401,7 +401,7 @@ bool hm_raft_output(struct hm_raft *raft, struct hm_effect *out)
         raft_commit_restored(raft);
     }
     if (hm_outbox_is_empty(&raft->outbox)) {
-        raft_snapshot_told(raft);
+        raft_snapshot_release_lent(raft);
         raft_replicate(raft); /* send first, so that all disks write in parallel */
         raft_save_log(raft);
     }
@@ -435,7 +435,7 @@ void hm_raft_peer_reset(struct hm_raft *raft, hm_ms now, const struct hm_id *pee
     raft->now = hm_max(now, raft->now);
     if (raft->role == HM_RAFT_FOLLOWER && hm_id_equal(&raft->leader.id, peer) &&
         raft->election_at != HM_NEVER) {
-        raft->hears_leader = false;
+        raft->has_leader_contact = false;
         raft->election_at =
             raft->now + 1 + hm_random_below(&raft->random, raft->config.heartbeat_ms);
     }
@@ -503,10 +503,10 @@ bool hm_raft_has_quorum(const struct hm_raft *raft, hm_ms now)
 {
     now = hm_max(now, raft->now);
     if (raft->role == HM_RAFT_LEADER) {
-        return now < raft_quorum_heard(raft, now) + raft_silence_ms(raft);
+        return now < raft_quorum_contact_time(raft, now) + raft_silence_ms(raft);
     }
-    return raft->hears_leader && now >= raft->silent_until &&
-           now < raft->leader_heard + raft_silence_ms(raft);
+    return raft->has_leader_contact && now >= raft->silent_until &&
+           now < raft->leader_contact_at + raft_silence_ms(raft);
 }
 
 const struct hm_voter *hm_raft_voters(const struct hm_raft *raft, size_t *count)

@@ -96,8 +96,9 @@ HM_MUST_USE enum hm_status hm_raft_restore(struct hm_raft *raft, const struct hm
  * promised to other nodes. If a snapshot from the leader is still being written, `take` receives
  * it after the hard state, followed by the entries after that snapshot. Each message is valid
  * during its call. */
-typedef void hm_raft_take(void *context, const struct hm_message *message);
-void hm_raft_hand_on(const struct hm_raft *raft, uint64_t index, hm_raft_take *take, void *context);
+typedef void hm_raft_export(void *context, const struct hm_message *message);
+void hm_raft_hand_on(const struct hm_raft *raft, uint64_t index, hm_raft_export *take,
+                     void *context);
 
 /* Returns true if the log can be bootstrapped: the log is empty, and this node has made no
  * promise to other nodes in this generation (see hm_raft_recover). */

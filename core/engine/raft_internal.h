@@ -54,7 +54,7 @@ struct raft_peer {
     uint64_t match; /* the node's log is durable and equal to the leader's up to here */
     uint64_t next;  /* next entry to send */
     uint64_t commit_sent;
-    hm_ms commit_told; /* when the last commit-only message was sent */
+    hm_ms commit_sent_at; /* when the last commit-only message was sent */
     uint64_t round_acked;
     uint64_t probe_round; /* replies from earlier rounds predate the probe */
     hm_ms heard;          /* time of the last reply, or when the peer was added */
@@ -86,12 +86,12 @@ struct hm_raft {
     uint64_t generation; /* see hm_raft_recover */
     enum hm_raft_role role;
     uint64_t term;
-    struct hm_id vote;     /* votedFor in this term; zero if none */
-    struct hm_peer leader; /* leader of this term; zero if unknown */
-    bool hears_leader;     /* `leader_heard` is valid */
-    hm_ms leader_heard;
-    hm_ms election_at; /* HM_NEVER where no election may start */
-    hm_ms patience;    /* election timeout extension after late heartbeats */
+    struct hm_id vote;       /* votedFor in this term; zero if none */
+    struct hm_peer leader;   /* leader of this term; zero if unknown */
+    bool has_leader_contact; /* `leader_contact_at` is valid */
+    hm_ms leader_contact_at;
+    hm_ms election_at;       /* HM_NEVER where no election may start */
+    hm_ms timeout_extension; /* election timeout extension after late heartbeats */
     hm_ms patient_until;
     bool failed;            /* a write to the disk failed */
     size_t unwritten_bytes; /* size of the entries accepted since the failure */
@@ -143,7 +143,7 @@ struct hm_raft {
     struct raft_clock clocks[HM_RAFT_VOTERS_MAX]; /* clocks of the voters, sent with their votes */
     /* This node's own vote is durable and vote requests for this term have been sent. Votes are
      * accepted until the node becomes a follower, even during its next pre-vote. */
-    bool asked;
+    bool requested;
     hm_ms campaigned_at; /* start of the last real election */
     bool by_transfer;
     hm_ms silent_until; /* see is_contradicted; 0: this leader has contradicted nothing */
@@ -169,18 +169,18 @@ struct hm_raft {
     /* leaders */
     struct raft_snapshot *served; /* snapshot for lagging followers, or NULL */
     /* HM_RAFT_SNAPSHOT_LACKING was notified since the last heartbeat. */
-    bool asked_to_serve;
+    bool snapshot_requested;
     struct raft_peer *peers;
     size_t peers_count;
     uint64_t first_of_term; /* index of the no-op with which this leader began its term */
     uint64_t round;         /* number of the latest round of messages; see raft_replicate */
     hm_ms heartbeat_at;
-    hm_ms quorum_heard; /* raft_quorum_heard at the last heartbeat */
+    hm_ms quorum_contact_at; /* raft_quorum_contact_time at the last heartbeat */
     struct raft_read *reads;
     size_t reads_count;
     struct hm_id transfer_to; /* target of the leadership transfer; zero if none */
     hm_ms transfer_until;
-    bool transfer_told;
+    bool transfer_sent;
 };
 
 /* ---- log ---- */
@@ -249,7 +249,7 @@ void raft_commit_to(struct hm_raft *raft, uint64_t index);
 void raft_commit_restored(struct hm_raft *raft);
 /* Notifies HM_RAFT_REMOVED once the commit index is durable, so that the removal survives a
  * restart. */
-void raft_tell_removed(struct hm_raft *raft);
+void raft_notify_removed(struct hm_raft *raft);
 
 /* ---- replicate ---- */
 struct raft_peer *raft_peer_find(const struct hm_raft *raft, const struct hm_id *id);
@@ -265,7 +265,7 @@ void raft_replicate(struct hm_raft *raft);
 hm_ms raft_peer_commit_due(const struct hm_raft *raft, const struct raft_peer *peer);
 /* Returns the latest time since which a quorum has responded. This node counts as responding
  * `now`. */
-hm_ms raft_quorum_heard(const struct hm_raft *raft, hm_ms now);
+hm_ms raft_quorum_contact_time(const struct hm_raft *raft, hm_ms now);
 /* Records a gap of `after` ms between two messages that are expected every heartbeat. */
 void raft_note_gap(struct hm_raft *raft, hm_ms after);
 /* Returns the effective election timeout: election_ms plus any extension for late heartbeats. */
@@ -296,9 +296,9 @@ void raft_snapshot_drop(struct raft_snapshot *snapshot);
 /* Frees the bytes of the engine's own snapshot if nothing needs them. */
 void raft_snapshot_forget(struct hm_raft *raft);
 /* Queues an effect whose message is the engine's own snapshot. */
-void raft_snapshot_tell(struct hm_raft *raft, const struct hm_effect *effect);
+void raft_snapshot_lend(struct hm_raft *raft, const struct hm_effect *effect);
 /* Releases the lent snapshot once all effects have been executed. */
-void raft_snapshot_told(struct hm_raft *raft);
+void raft_snapshot_release_lent(struct hm_raft *raft);
 /* Returns true if a snapshot is available for this peer. Otherwise requests one from the caller. */
 bool raft_peer_has_snapshot(struct hm_raft *raft, struct raft_peer *peer);
 /* Frees the served snapshot if no transfer uses it. */

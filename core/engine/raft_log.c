@@ -40,7 +40,7 @@ void raft_log_append(struct raft_log *log, const struct hm_entry *entry)
     log->bytes += entry->body.size;
 }
 
-static void release(struct raft_log *log, size_t first, size_t end)
+static void release_entries(struct raft_log *log, size_t first, size_t end)
 {
     for (size_t i = first; i < end; i++) {
         log->bytes -= log->entries[i].body.size;
@@ -55,7 +55,7 @@ void raft_log_cut(struct raft_log *log, uint64_t from)
     HM_ASSERT(from > log->base_index);
     if (from <= raft_log_last(log)) {
         size_t kept = (size_t)(from - log->base_index - 1);
-        release(log, kept, log->count);
+        release_entries(log, kept, log->count);
         log->count = kept;
     }
 }
@@ -67,7 +67,7 @@ void raft_log_drop(struct raft_log *log, uint64_t index, uint64_t term)
     if (index < raft_log_last(log)) {
         dropped = (size_t)(index - log->base_index);
     }
-    release(log, 0, dropped);
+    release_entries(log, 0, dropped);
     HM_REMOVE(log->entries, log->count, 0, dropped);
     log->entries = hm_shrink(log->entries, log->count, sizeof *log->entries);
     log->base_index = index;
@@ -101,7 +101,7 @@ uint32_t raft_log_batch(const struct raft_log *log, uint64_t from, uint32_t entr
 
 void raft_log_fini(struct raft_log *log)
 {
-    release(log, 0, log->count);
+    release_entries(log, 0, log->count);
     hm_free(log->entries);
     *log = (struct raft_log){0};
 }

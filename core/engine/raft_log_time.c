@@ -26,7 +26,7 @@ void raft_clock_note(const struct hm_raft *raft, struct raft_clock *clock, uint6
 /* Returns the latest time that a majority of the voters' clocks have reached, which is the
  * median if all are known. If a majority of clocks is correct, the result never exceeds every
  * correct clock, because any majority includes a correct clock. An unknown clock counts as 0. */
-static uint64_t reached(const struct hm_raft *raft)
+static uint64_t majority_time(const struct hm_raft *raft)
 {
     uint64_t clocks[HM_RAFT_VOTERS_MAX];
     for (uint32_t i = 0; i < raft->voters_count; i++) {
@@ -39,7 +39,7 @@ static uint64_t reached(const struct hm_raft *raft)
 uint64_t hm_raft_time(struct hm_raft *raft, hm_ms now)
 {
     raft->now = hm_max(now, raft->now);
-    uint64_t median = reached(raft);
+    uint64_t median = majority_time(raft);
     uint64_t own = raft_clock_read(raft, &raft->clock);
     uint64_t apart = own > median ? own - median : median - own;
     return median != 0 && own != 0 && apart <= CLOCK_TRUST_MS ? own : median;

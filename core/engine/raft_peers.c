@@ -58,9 +58,9 @@ void raft_peers_sync(struct hm_raft *raft)
             peer->voting = false;
             peer->leaving_until = raft->now + LEAVING_ELECTIONS * raft->config.election_ms;
         }
-        bool told =
+        bool reported =
             !stays && peer->match >= raft->voters_index && peer->commit_sent >= raft->voters_index;
-        if (!stays && (told || raft->now >= peer->leaving_until)) {
+        if (!stays && (reported || raft->now >= peer->leaving_until)) {
             free_peer(peer);
         } else {
             raft->peers[kept++] = *peer;
@@ -69,7 +69,7 @@ void raft_peers_sync(struct hm_raft *raft)
     raft->peers_count = kept;
 }
 
-hm_ms raft_quorum_heard(const struct hm_raft *raft, hm_ms now)
+hm_ms raft_quorum_contact_time(const struct hm_raft *raft, hm_ms now)
 {
     uint64_t heard[HM_RAFT_VOTERS_MAX];
     for (uint32_t i = 0; i < raft->voters_count; i++) {

@@ -8,15 +8,15 @@
 #define WRITE_ENTRIES_MAX 4096u
 
 /* If `message` is NULL, persists the engine's snapshot without copying it. */
-static void persist(struct hm_raft *raft, const struct hm_message *message,
-                    const struct raft_write *write)
+static void persist_message(struct hm_raft *raft, const struct hm_message *message,
+                            const struct raft_write *write)
 {
     HM_ASSERT(!raft->failed);
     struct hm_effect effect = {.kind = HM_EFFECT_PERSIST, .number = ++raft->number};
     if (message) {
         hm_outbox_push(&raft->outbox, &effect, message);
     } else {
-        raft_snapshot_tell(raft, &effect);
+        raft_snapshot_lend(raft, &effect);
     }
     struct raft_write *added = &HM_APPEND(raft->writes, raft->writes_count);
     *added = *write;
@@ -34,7 +34,7 @@ void raft_save_commit(struct hm_raft *raft)
     struct hm_message message =
         HM_MSG(log_hard_state, .log = raft->config.log, .generation = raft->generation,
                .term = raft->term, .vote = raft->vote, .commit = raft->commit_saved);
-    persist(raft, &message, &(struct raft_write){0});
+    persist_message(raft, &message, &(struct raft_write){0});
     raft->commit_number = raft->number;
 }
 
@@ -69,7 +69,7 @@ static void save_entries(struct hm_raft *raft, uint64_t first, uint32_t count)
         message.log_append.entries_count = count;
     }
     struct raft_write write = {.last_index = count ? first + count - 1 : 0, .appends = true};
-    persist(raft, &message, &write);
+    persist_message(raft, &message, &write);
 }
 
 void raft_save_log(struct hm_raft *raft)
@@ -95,7 +95,7 @@ void raft_save_snapshot(struct hm_raft *raft)
         covers = raft->snapshot->last_index;
         save_entries(raft, covers + 1, 0);
     }
-    persist(raft, NULL, &(struct raft_write){.last_index = covers});
+    persist_message(raft, NULL, &(struct raft_write){.last_index = covers});
     raft->snapshot_number = raft->number;
 }
 
@@ -149,7 +149,7 @@ void hm_raft_durable(struct hm_raft *raft, hm_ms now, uint64_t number)
     raft_answer_durable(raft);
     raft_count_commit(raft);
     raft_save_hard(raft);
-    raft_tell_removed(raft);
+    raft_notify_removed(raft);
     raft_check(raft);
 }
 
@@ -165,7 +165,7 @@ void hm_raft_persist_failed(struct hm_raft *raft, hm_ms now)
     raft_step_down(raft, raft->term);
     raft->failed = true;
     raft->election_at = HM_NEVER;
-    raft->hears_leader = false;
+    raft->has_leader_contact = false;
     raft->vote_due = false;
     raft->answer_due = false;
 }
@@ -228,7 +228,7 @@ static enum hm_status restore_snapshot(struct hm_raft *raft, const struct hm_log
     raft->snapshot = raft_snapshot_make(message);
     raft_log_begin(raft, message);
     raft->commit = raft->applied = message->last_index;
-    raft_snapshot_tell(raft,
+    raft_snapshot_lend(raft,
                        &(struct hm_effect){.kind = HM_EFFECT_APPLY, .number = message->last_index});
     return HM_OK;
 }
@@ -265,7 +265,7 @@ enum hm_status hm_raft_restore(struct hm_raft *raft, const struct hm_message *me
 
 /* ---- export to another engine ---- */
 
-static void hand_on_snapshot(const struct raft_snapshot *snapshot, hm_raft_take *take,
+static void hand_on_snapshot(const struct raft_snapshot *snapshot, hm_raft_export *take,
                              void *context)
 {
     HM_LOCAL(hm_arena, arena);
@@ -276,7 +276,8 @@ static void hand_on_snapshot(const struct raft_snapshot *snapshot, hm_raft_take 
     take(context, &message);
 }
 
-void hm_raft_hand_on(const struct hm_raft *raft, uint64_t index, hm_raft_take *take, void *context)
+void hm_raft_hand_on(const struct hm_raft *raft, uint64_t index, hm_raft_export *take,
+                     void *context)
 {
     uint64_t last = raft_log_last(&raft->log);
     struct hm_message hard =

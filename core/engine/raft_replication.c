@@ -16,7 +16,7 @@ struct sent {
     uint32_t count;
 };
 
-static void take_round(struct hm_raft *raft, struct sent *sent)
+static void record_round(struct hm_raft *raft, struct sent *sent)
 {
     raft->round += !sent->has_round;
     sent->has_round = true;
@@ -31,7 +31,7 @@ static void send_append(struct hm_raft *raft, struct raft_peer *peer, uint64_t p
         hm_outbox_send_again(&raft->outbox, &peer->peer);
         return;
     }
-    take_round(raft, sent);
+    record_round(raft, sent);
     sent->has_append = true;
     sent->prev = prev;
     sent->count = count;
@@ -53,7 +53,7 @@ static void send_append(struct hm_raft *raft, struct raft_peer *peer, uint64_t p
 /* Sends a heartbeat with prev_index 0, which matches every log. */
 static void send_bare_heartbeat(struct hm_raft *raft, struct raft_peer *peer, struct sent *sent)
 {
-    take_round(raft, sent);
+    record_round(raft, sent);
     struct hm_message message =
         HM_MSG(append, .log = raft->config.log, .generation = raft->generation, .term = raft->term,
                .round = raft->round);
@@ -68,7 +68,7 @@ hm_ms raft_peer_commit_due(const struct hm_raft *raft, const struct raft_peer *p
 {
     uint64_t known = raft->commit < peer->next - 1 ? raft->commit : peer->next - 1;
     return peer->state == RAFT_REPLICATE && peer->commit_sent < known
-               ? peer->commit_told + COMMIT_REST_MS
+               ? peer->commit_sent_at + COMMIT_REST_MS
                : HM_NEVER;
 }
 
@@ -86,7 +86,7 @@ static void replicate_to(struct hm_raft *raft, struct raft_peer *peer, struct se
         if (peer->chunk_at == HM_NEVER) {
             sent->has_append = false; /* the next effect is not a shareable append */
             if (raft_peer_has_snapshot(raft, peer)) {
-                take_round(raft, sent);
+                record_round(raft, sent);
                 raft_peer_send_snapshot(raft, peer);
             }
         }
@@ -101,12 +101,12 @@ static void replicate_to(struct hm_raft *raft, struct raft_peer *peer, struct se
         peer->flights[(peer->flights_first + peer->flights_count++) % raft->config.inflight_max] =
             peer->next - 1;
     }
-    bool tells_commit = raft_peer_commit_due(raft, peer) <= raft->now;
-    if (tells_commit || peer->heartbeat_due) {
+    bool sends_commit = raft_peer_commit_due(raft, peer) <= raft->now;
+    if (sends_commit || peer->heartbeat_due) {
         send_append(raft, peer, peer->next - 1, 0, sent);
     }
-    if (tells_commit) {
-        peer->commit_told = raft->now;
+    if (sends_commit) {
+        peer->commit_sent_at = raft->now;
     }
 }
 
@@ -120,9 +120,9 @@ void raft_replicate(struct hm_raft *raft)
         replicate_to(raft, &raft->peers[i], &sent);
     }
     const struct raft_peer *to = raft_peer_find(raft, &raft->transfer_to);
-    if (to && !raft->transfer_told && to->match == raft_log_last(&raft->log)) {
+    if (to && !raft->transfer_sent && to->match == raft_log_last(&raft->log)) {
         raft_hand_over(raft, to);
-        raft->transfer_told = true;
+        raft->transfer_sent = true;
     }
 }
 
@@ -158,8 +158,8 @@ void raft_count_commit(struct hm_raft *raft)
     raft_reads_confirm(raft);
 }
 
-static void accepted(struct hm_raft *raft, struct raft_peer *peer,
-                     const struct hm_append_reply *reply)
+static void handle_accepted(struct hm_raft *raft, struct raft_peer *peer,
+                            const struct hm_append_reply *reply)
 {
     if (reply->match > peer->match) {
         peer->match = reply->match;
@@ -188,8 +188,8 @@ static void accepted(struct hm_raft *raft, struct raft_peer *peer,
  *                                 it probes there, and the follower replaces 4 and 5
  *
  * The search takes one round trip per divergent term instead of one per entry. */
-static void refused(struct hm_raft *raft, struct raft_peer *peer,
-                    const struct hm_append_reply *reply)
+static void handle_rejected(struct hm_raft *raft, struct raft_peer *peer,
+                            const struct hm_append_reply *reply)
 {
     if (peer->state == RAFT_SNAPSHOT || reply->round < peer->probe_round) {
         return;
@@ -247,10 +247,10 @@ enum hm_status raft_on_append_reply(struct hm_raft *raft, const struct hm_peer *
     raft_clock_note(raft, &peer->clock, reply->clock_ms);
     peer->round_acked = hm_max(reply->round, peer->round_acked);
     if (reply->accepted) {
-        accepted(raft, peer, reply);
+        handle_accepted(raft, peer, reply);
         raft_count_commit(raft);
     } else {
-        refused(raft, peer, reply);
+        handle_rejected(raft, peer, reply);
         raft_reads_confirm(raft);
     }
     return HM_OK;
@@ -368,7 +368,7 @@ static bool is_contradicted(struct hm_raft *raft, const struct hm_append *append
 
 /* Appends the new entries. Matching entries do not truncate the log, because the message may be
  * stale (paper, figure 2). */
-static enum hm_status take_entries(struct hm_raft *raft, const struct hm_append *append)
+static enum hm_status append_entries(struct hm_raft *raft, const struct hm_append *append)
 {
     for (uint32_t i = 0; i < append->entries_count; i++) {
         const struct hm_entry *entry = &append->entries[i];
@@ -432,7 +432,7 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
         raft_answer(raft);
         return HM_OK;
     }
-    enum hm_status status = take_entries(raft, append);
+    enum hm_status status = append_entries(raft, append);
     if (status != HM_OK) {
         return status;
     }
@@ -470,7 +470,7 @@ void raft_on_append_without_disk(struct hm_raft *raft, const struct hm_peer *fro
         hm_outbox_send(&raft->outbox, from, &ask);
     } else if (append->prev_index == raft->commit && last <= append->commit &&
                append->prev_term == raft_log_term_at(&raft->log, raft->commit) &&
-               take_entries(raft, append) == HM_OK) {
+               append_entries(raft, append) == HM_OK) {
         raft->unwritten_bytes +=
             HM_SUM(append->entries, append->entries_count, entry, sizeof *entry + entry->body.size);
         raft_commit_to(raft, last);

@@ -58,7 +58,7 @@ void raft_snapshot_forget(struct hm_raft *raft)
     }
 }
 
-void raft_snapshot_tell(struct hm_raft *raft, const struct hm_effect *effect)
+void raft_snapshot_lend(struct hm_raft *raft, const struct hm_effect *effect)
 {
     struct hm_effect telling = *effect;
     telling.message = raft->snapshot->blob;
@@ -74,7 +74,7 @@ void raft_snapshot_tell(struct hm_raft *raft, const struct hm_effect *effect)
     hm_outbox_lend(&raft->outbox, &telling);
 }
 
-void raft_snapshot_told(struct hm_raft *raft)
+void raft_snapshot_release_lent(struct hm_raft *raft)
 {
     if (raft->lent) {
         raft_snapshot_drop(raft->lent);
@@ -212,7 +212,8 @@ static struct raft_snapshot read_snapshot(struct hm_raft *raft, const struct hm_
                                   .blob = hm_buf_view(snapshot)};
 }
 
-static struct raft_snapshot *take_over(const struct raft_snapshot *read, struct hm_buf *snapshot)
+static struct raft_snapshot *move_snapshot(const struct raft_snapshot *read,
+                                           struct hm_buf *snapshot)
 {
     struct raft_snapshot *taken = hm_alloc(1, sizeof *taken);
     *taken = *read;
@@ -225,7 +226,7 @@ enum hm_status hm_raft_compact(struct hm_raft *raft, struct hm_buf *snapshot)
     struct raft_snapshot read = read_snapshot(raft, snapshot);
     enum hm_status status = hm_raft_may_compact(raft, read.last_index);
     if (status == HM_OK) {
-        compact_with(raft, take_over(&read, snapshot));
+        compact_with(raft, move_snapshot(&read, snapshot));
     }
     return status;
 }
@@ -274,7 +275,7 @@ enum hm_status hm_raft_serve(struct hm_raft *raft, struct hm_buf *snapshot)
     enum hm_status status = hm_raft_may_snapshot(raft, read.last_index);
     if (status == HM_OK) {
         raft_snapshot_drop(raft->served);
-        raft->served = take_over(&read, snapshot);
+        raft->served = move_snapshot(&read, snapshot);
     }
     return status;
 }
@@ -291,8 +292,8 @@ bool raft_peer_has_snapshot(struct hm_raft *raft, struct raft_peer *peer)
         peer->offset = 0;
         return true;
     }
-    if (!raft->asked_to_serve) {
-        raft->asked_to_serve = true;
+    if (!raft->snapshot_requested) {
+        raft->snapshot_requested = true;
         hm_outbox_notify(&raft->outbox, HM_RAFT_SNAPSHOT_LACKING, &peer->peer, raft->applied);
     }
     return false;
@@ -370,7 +371,7 @@ static bool is_sound(const struct hm_snapshot_chunk *chunk)
            chunk->data.size <= chunk->total - chunk->offset;
 }
 
-static enum hm_status install(struct hm_raft *raft)
+static enum hm_status install_snapshot(struct hm_raft *raft)
 {
     HM_LOCAL(hm_arena, arena); /* raft_cut uses the engine's arena */
     struct hm_message message;
@@ -409,14 +410,14 @@ void raft_snapshot_installed(struct hm_raft *raft)
     }
     raft->installing = false;
     raft->applied = raft->snapshot->last_index;
-    raft_snapshot_tell(raft, &(struct hm_effect){.kind = HM_EFFECT_APPLY, .number = raft->applied});
+    raft_snapshot_lend(raft, &(struct hm_effect){.kind = HM_EFFECT_APPLY, .number = raft->applied});
     raft_voters_applied(raft, raft->applied);
     reply_to_chunk(raft, raft->applied, raft->snapshot->blob.size);
     raft_snapshot_forget(raft);
     raft_apply(raft);
 }
 
-static void take_chunk(struct hm_raft *raft, const struct hm_snapshot_chunk *chunk)
+static void handle_chunk(struct hm_raft *raft, const struct hm_snapshot_chunk *chunk)
 {
     if (raft->incoming_index != chunk->last_index || raft->incoming_term != chunk->last_term ||
         raft->incoming_total != chunk->total) {
@@ -461,9 +462,9 @@ enum hm_status raft_on_snapshot_chunk(struct hm_raft *raft, const struct hm_peer
     if (raft->installing) {
         return HM_OK;
     }
-    take_chunk(raft, chunk);
+    handle_chunk(raft, chunk);
     if (raft->incoming.size == raft->incoming_total) {
-        return install(raft);
+        return install_snapshot(raft);
     }
     reply_to_chunk(raft, chunk->last_index, raft->incoming.size);
     return HM_OK;

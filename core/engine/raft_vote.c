@@ -2,13 +2,13 @@
  * campaign. */
 #include "core/engine/raft_internal.h"
 
-#define PATIENCE_MS        10000u /* duration of an election timeout extension */
-#define PATIENCE_ELECTIONS 4u     /* maximum extension, in election timeouts */
-#define DEPOSE_ELECTIONS   10u
-#define HOLD_ELECTIONS     3u
-#define RANDOM_TERMS_MAX   1000u
-#define TERMS_AHEAD_MAX    10u /* lead of the term over a correct clock after rapid elections */
-#define CLOCK_TERM_MAX     0xf0000000u /* a later time means a wrong clock; see TERM_STEP */
+#define EXTRA_WAIT_MS           10000u /* duration of an election timeout extension */
+#define EXTENSION_ELECTIONS_MAX 4u     /* maximum extension, in election timeouts */
+#define DEPOSE_ELECTIONS        10u
+#define HOLD_ELECTIONS          3u
+#define RANDOM_TERMS_MAX        1000u
+#define TERMS_AHEAD_MAX         10u /* lead of the term over a correct clock after rapid elections */
+#define CLOCK_TERM_MAX          0xf0000000u /* a later time means a wrong clock; see TERM_STEP */
 
 void raft_default_times(struct hm_raft_config *config)
 {
@@ -18,21 +18,22 @@ void raft_default_times(struct hm_raft_config *config)
 
 /* An unusually long gap between heartbeats means that some machine, possibly this one, is
  * overloaded, and a new leader would not help. Extend the election timeout by twice the gap for
- * PATIENCE_MS. This only delays elections and does not affect safety. */
+ * EXTRA_WAIT_MS. This only delays elections and does not affect safety. */
 void raft_note_gap(struct hm_raft *raft, hm_ms after)
 {
-    hm_ms most = PATIENCE_ELECTIONS * raft->config.election_ms;
+    hm_ms most = EXTENSION_ELECTIONS_MAX * raft->config.election_ms;
     hm_ms more = after > 3 * raft->config.heartbeat_ms ? 2 * after : 0;
     more = hm_min(more, most);
-    if (more && (more >= raft->patience || raft->now >= raft->patient_until)) {
-        raft->patience = more;
-        raft->patient_until = raft->now + PATIENCE_MS;
+    if (more && (more >= raft->timeout_extension || raft->now >= raft->patient_until)) {
+        raft->timeout_extension = more;
+        raft->patient_until = raft->now + EXTRA_WAIT_MS;
     }
 }
 
 hm_ms raft_silence_ms(const struct hm_raft *raft)
 {
-    return raft->config.election_ms + (raft->now < raft->patient_until ? raft->patience : 0);
+    return raft->config.election_ms +
+           (raft->now < raft->patient_until ? raft->timeout_extension : 0);
 }
 
 static bool may_lead_at_once(const struct hm_raft *raft)
@@ -52,7 +53,7 @@ void raft_restart_timer(struct hm_raft *raft)
     }
 }
 
-static void tell_role(struct hm_raft *raft)
+static void notify_role(struct hm_raft *raft)
 {
     hm_outbox_notify(&raft->outbox, HM_RAFT_ROLE_CHANGED, &raft->leader, raft->term);
 }
@@ -60,7 +61,7 @@ static void tell_role(struct hm_raft *raft)
 static void forget_leader(struct hm_raft *raft)
 {
     raft->leader = (struct hm_peer){0};
-    raft->hears_leader = false;
+    raft->has_leader_contact = false;
     raft->ack_match = raft->ack_sent = raft->ack_round = 0;
     raft->answer_due = false;
     raft->silent_until = 0;
@@ -73,7 +74,7 @@ static void end_leadership(struct hm_raft *raft)
     raft_reads_lose(raft);
     raft_peers_clear(raft);
     raft->transfer_to = (struct hm_id){{0}};
-    raft->transfer_told = false;
+    raft->transfer_sent = false;
 }
 
 void raft_step_down(struct hm_raft *raft, uint64_t term)
@@ -86,12 +87,12 @@ void raft_step_down(struct hm_raft *raft, uint64_t term)
         raft->vote_due = false;
     }
     enum hm_raft_role role = raft->role;
-    bool told = role == HM_RAFT_FOLLOWER && hm_id_is_none(&raft->leader.id);
+    bool reported = role == HM_RAFT_FOLLOWER && hm_id_is_none(&raft->leader.id);
     if (role == HM_RAFT_LEADER) {
         end_leadership(raft);
     }
     raft->role = HM_RAFT_FOLLOWER;
-    raft->asked = false;
+    raft->requested = false;
     forget_leader(raft);
     if (role != HM_RAFT_FOLLOWER || raft->election_at == HM_NEVER) {
         raft_restart_timer(raft);
@@ -99,8 +100,8 @@ void raft_step_down(struct hm_raft *raft, uint64_t term)
     if (is_deposed) { /* avoid disrupting the real leader with a higher term */
         hm_raft_defer_sole_voter(raft, raft->now);
     }
-    if (!told) {
-        tell_role(raft);
+    if (!reported) {
+        notify_role(raft);
     }
 }
 
@@ -109,12 +110,12 @@ void raft_follow(struct hm_raft *raft, uint64_t term, const struct hm_peer *lead
     if (term > raft->term || raft->role != HM_RAFT_FOLLOWER || hm_id_is_none(&raft->leader.id)) {
         raft_step_down(raft, term);
         raft->leader = *leader;
-        tell_role(raft);
-    } else if (raft->hears_leader) {
-        raft_note_gap(raft, raft->now - raft->leader_heard);
+        notify_role(raft);
+    } else if (raft->has_leader_contact) {
+        raft_note_gap(raft, raft->now - raft->leader_contact_at);
     }
-    raft->hears_leader = true;
-    raft->leader_heard = raft->now;
+    raft->has_leader_contact = true;
+    raft->leader_contact_at = raft->now;
     raft_restart_timer(raft);
 }
 
@@ -123,14 +124,15 @@ void raft_follow(struct hm_raft *raft, uint64_t term, const struct hm_peer *lead
 bool raft_lease_holds(const struct hm_raft *raft)
 {
     if (raft->role == HM_RAFT_LEADER) {
-        return raft->now < raft_quorum_heard(raft, raft->now) + raft->config.election_ms;
+        return raft->now < raft_quorum_contact_time(raft, raft->now) + raft->config.election_ms;
     }
-    return raft->hears_leader && raft->now < raft->leader_heard + raft->config.election_ms;
+    return raft->has_leader_contact &&
+           raft->now < raft->leader_contact_at + raft->config.election_ms;
 }
 
 /* ---- candidate ---- */
 
-static void ask_for_votes(struct hm_raft *raft, bool prevote)
+static void request_votes(struct hm_raft *raft, bool prevote)
 {
     uint64_t last = raft->durable_index;
     struct hm_message message =
@@ -150,7 +152,7 @@ static void ask_for_votes(struct hm_raft *raft, bool prevote)
 }
 
 /* Votes carry the voters' wall clocks, so the new leader can timestamp entries immediately. */
-static void take_clocks(const struct hm_raft *raft)
+static void record_clocks(const struct hm_raft *raft)
 {
     for (uint32_t i = 0; i < raft->voters_count; i++) {
         struct raft_peer *peer = raft_peer_find(raft, &raft->voters[i].id);
@@ -160,7 +162,7 @@ static void take_clocks(const struct hm_raft *raft)
     }
 }
 
-static void lead(struct hm_raft *raft)
+static void become_leader(struct hm_raft *raft)
 {
     raft->role = HM_RAFT_LEADER;
     raft->leader = raft->config.self;
@@ -168,12 +170,12 @@ static void lead(struct hm_raft *raft)
     raft->heartbeat_at = raft->now + raft->config.heartbeat_ms;
     raft->queued_bytes = 0;
     raft_peers_sync(raft);
-    raft->quorum_heard = raft->now;
+    raft->quorum_contact_at = raft->now;
     /* The first replies take as long as the votes did, which matters on high-latency links. */
     raft_note_gap(raft, raft->now - raft->campaigned_at);
-    take_clocks(raft);
+    record_clocks(raft);
     raft->first_of_term = raft_append(raft, HM_RAFT_NOOP, (struct hm_bytes){0});
-    tell_role(raft);
+    notify_role(raft);
 }
 
 /* Shortly after a restart, a candidate waits for pre-votes from all voters. The most up-to-date
@@ -205,8 +207,8 @@ static uint64_t next_term(struct hm_raft *raft)
 
 static void count_votes(struct hm_raft *raft)
 {
-    if (raft->asked && raft_voters_won(raft->voters, raft->voters_count, raft->granted[0])) {
-        lead(raft);
+    if (raft->requested && raft_voters_won(raft->voters, raft->voters_count, raft->granted[0])) {
+        become_leader(raft);
     } else if (raft->role == HM_RAFT_PRECANDIDATE && !awaits_prevotes(raft) &&
                raft_voters_won(raft->voters, raft->voters_count, raft->granted[1])) {
         raft_campaign(raft, false);
@@ -221,15 +223,15 @@ void raft_campaign(struct hm_raft *raft, bool prevote)
         raft_restart_timer(raft);
         return;
     }
-    bool told = raft->role != HM_RAFT_FOLLOWER;
+    bool reported = raft->role != HM_RAFT_FOLLOWER;
     raft->role = prevote ? HM_RAFT_PRECANDIDATE : HM_RAFT_CANDIDATE;
     forget_leader(raft);
     raft->granted[1] = 0;
     raft_restart_timer(raft);
     if (prevote) {
-        ask_for_votes(raft, true);
-        if (!told) {
-            tell_role(raft);
+        request_votes(raft, true);
+        if (!reported) {
+            notify_role(raft);
         }
         count_votes(raft);
         return;
@@ -237,13 +239,13 @@ void raft_campaign(struct hm_raft *raft, bool prevote)
     raft->term = next_term(raft);
     raft->vote = raft->config.self.id;
     raft->vote_due = false;
-    raft->asked = false;
+    raft->requested = false;
     raft->granted[0] = 0;
     raft->hard_dirty = true;
     raft_save_hard(raft);
     raft->election_at = raft->now + raft->config.heartbeat_ms;
     raft->campaigned_at = raft->now;
-    tell_role(raft);
+    notify_role(raft);
     raft_campaign_durable(raft);
 }
 
@@ -251,10 +253,10 @@ void raft_campaign(struct hm_raft *raft, bool prevote)
  * campaign twice in one term. */
 void raft_campaign_durable(struct hm_raft *raft)
 {
-    if (raft->role == HM_RAFT_CANDIDATE && !raft->asked && (raft_hard_is_durable(raft))) {
-        raft->asked = true;
+    if (raft->role == HM_RAFT_CANDIDATE && !raft->requested && (raft_hard_is_durable(raft))) {
+        raft->requested = true;
         raft_restart_timer(raft);
-        ask_for_votes(raft, false);
+        request_votes(raft, false);
         count_votes(raft);
     }
 }
@@ -273,7 +275,7 @@ void raft_election_due(struct hm_raft *raft)
     raft->election_at = raft->now + raft->config.heartbeat_ms;
     if (raft->role == HM_RAFT_CANDIDATE &&
         raft->now < raft->campaigned_at + HOLD_ELECTIONS * raft->config.election_ms) {
-        ask_for_votes(raft, true);
+        request_votes(raft, true);
     }
 }
 
@@ -287,7 +289,7 @@ enum hm_status raft_on_vote_reply(struct hm_raft *raft, const struct hm_peer *fr
     }
     bool fits = reply->term == raft->term + reply->prevote &&
                 (reply->prevote ? raft->role == HM_RAFT_PRECANDIDATE
-                                : raft->asked && raft->role != HM_RAFT_LEADER);
+                                : raft->requested && raft->role != HM_RAFT_LEADER);
     uint32_t voter = raft_voters_find(raft->voters, raft->voters_count, &from->id);
     if (reply->granted && fits && voter < raft->voters_count) {
         raft->granted[reply->prevote] |= UINT64_C(1) << voter;
@@ -326,8 +328,8 @@ void raft_vote_durable(struct hm_raft *raft)
     }
 }
 
-static void vote(struct hm_raft *raft, const struct hm_peer *from,
-                 const struct hm_vote_request *request)
+static void decide_vote(struct hm_raft *raft, const struct hm_peer *from,
+                        const struct hm_vote_request *request)
 {
     bool free = hm_id_is_none(&raft->vote);
     bool grants = request->term == raft->term && raft->role == HM_RAFT_FOLLOWER &&
@@ -377,7 +379,7 @@ enum hm_status raft_on_vote_request(struct hm_raft *raft, const struct hm_peer *
     if (request->term > raft->term) {
         raft_step_down(raft, request->term);
     }
-    vote(raft, from, request);
+    decide_vote(raft, from, request);
     return HM_OK;
 }
 
@@ -444,6 +446,6 @@ enum hm_status hm_raft_transfer(struct hm_raft *raft, hm_ms now, const struct hm
     }
     raft->transfer_to = peer->peer.id;
     raft->transfer_until = raft->now + raft->config.election_ms;
-    raft->transfer_told = false;
+    raft->transfer_sent = false;
     return HM_OK;
 }

@@ -35,15 +35,15 @@ void hm_reconcile_fini(struct hm_reconcile *reconcile)
 
 /* ---- the table of hosts ---- */
 
-static unsigned part_of(const struct hm_id *host)
+static unsigned bucket_of(const struct hm_id *host)
 {
-    return (unsigned)(hm_hash_id(0, host) % HM_RECONCILE_PARTS);
+    return (unsigned)(hm_hash_id(0, host) % HM_RECONCILE_BUCKETS);
 }
 
-void hm_reconcile_count(struct hm_reconcile_part parts[HM_RECONCILE_PARTS],
+void hm_reconcile_count(struct hm_reconcile_bucket parts[HM_RECONCILE_BUCKETS],
                         const struct hm_id *host, const struct hm_version *version, bool in)
 {
-    struct hm_reconcile_part *part = &parts[part_of(host)];
+    struct hm_reconcile_bucket *part = &parts[bucket_of(host)];
     uint64_t of_boot = hm_hash_id(version->boot, host);
     part->sum ^= hm_hash_id(of_boot ^ version->seq, host);
     part->count += in ? 1u : -1u;
@@ -55,15 +55,15 @@ static bool next_host(const struct hm_reconcile *reconcile, size_t *cursor,
     return reconcile->hosts.next(reconcile->hosts.context, cursor, out);
 }
 
-static const struct hm_reconcile_part *parts_of(const struct hm_reconcile *reconcile)
+static const struct hm_reconcile_bucket *compute_buckets(const struct hm_reconcile *reconcile)
 {
     return reconcile->hosts.parts(reconcile->hosts.context);
 }
 
-static enum hm_status take_config(struct hm_reconcile *reconcile, hm_ms now,
-                                  const struct hm_host_state *state)
+static enum hm_status store_config(struct hm_reconcile *reconcile, hm_ms now,
+                                   const struct hm_host_state *state)
 {
-    enum hm_status status = reconcile->hosts.take(reconcile->hosts.context, state);
+    enum hm_status status = reconcile->hosts.deliver(reconcile->hosts.context, state);
     if (status == HM_OK && reconcile->soon_at == HM_NEVER) {
         reconcile->soon_at = now + SOON_MS;
     }
@@ -120,7 +120,7 @@ enum hm_status hm_reconcile_offer(struct hm_reconcile *reconcile, hm_ms now,
     if (state->config.size > CONFIG_BYTES_MAX) {
         return HM_TOO_LARGE;
     }
-    enum hm_status status = take_config(reconcile, now, state);
+    enum hm_status status = store_config(reconcile, now, state);
     return status == HM_NOT_FOUND ? hold_config(reconcile, now, state) : status;
 }
 
@@ -129,7 +129,7 @@ void hm_reconcile_admit(struct hm_reconcile *reconcile, hm_ms now, const struct 
     for (size_t i = reconcile->held_count; i-- > 0;) {
         struct hm_reconcile_held *held = &reconcile->held[i];
         if ((!id || hm_id_equal(&held->state.host, id)) &&
-            (now >= held->until || take_config(reconcile, now, &held->state) != HM_NOT_FOUND)) {
+            (now >= held->until || store_config(reconcile, now, &held->state) != HM_NOT_FOUND)) {
             drop_held(reconcile, held);
         }
     }
@@ -162,24 +162,24 @@ void hm_reconcile_set_peers(struct hm_reconcile *reconcile, const struct hm_peer
 
 static void send_summary(struct hm_reconcile *reconcile, const struct hm_peer *to)
 {
-    struct hm_reconcile_part parts[HM_RECONCILE_PARTS];
+    struct hm_reconcile_bucket parts[HM_RECONCILE_BUCKETS];
     struct hm_message message = HM_MSG(reconcile_summary);
-    memcpy(parts, parts_of(reconcile), sizeof parts);
+    memcpy(parts, compute_buckets(reconcile), sizeof parts);
     message.reconcile_summary.parts = parts;
-    message.reconcile_summary.parts_count = HM_RECONCILE_PARTS;
+    message.reconcile_summary.parts_count = HM_RECONCILE_BUCKETS;
     hm_outbox_send(&reconcile->outbox, to, &message);
 }
 
 /* Chooses the buckets in the mask `parts` that fit in one message. Starts at a random bucket for
  * fairness. */
-static unsigned choose_parts(struct hm_reconcile *reconcile, unsigned parts, uint32_t *count)
+static unsigned choose_buckets(struct hm_reconcile *reconcile, unsigned parts, uint32_t *count)
 {
-    unsigned start = (unsigned)hm_random_below(&reconcile->random, HM_RECONCILE_PARTS);
+    unsigned start = (unsigned)hm_random_below(&reconcile->random, HM_RECONCILE_BUCKETS);
     unsigned chosen = 0;
     *count = 0;
-    for (unsigned i = 0; i < HM_RECONCILE_PARTS; i++) {
-        unsigned part = (start + i) % HM_RECONCILE_PARTS;
-        uint32_t hosts = parts_of(reconcile)[part].count;
+    for (unsigned i = 0; i < HM_RECONCILE_BUCKETS; i++) {
+        unsigned part = (start + i) % HM_RECONCILE_BUCKETS;
+        uint32_t hosts = compute_buckets(reconcile)[part].count;
         if (parts >> part & 1 && hosts <= VERSIONS_MAX - *count) {
             *count += hosts;
             chosen |= 1u << part;
@@ -195,11 +195,11 @@ static void send_versions(struct hm_reconcile *reconcile, const struct hm_peer *
     struct hm_reconcile_versions *out = &message.reconcile_versions;
     struct hm_reconcile_host host;
     uint32_t most;
-    out->parts = (uint16_t)choose_parts(reconcile, parts, &most);
+    out->parts = (uint16_t)choose_buckets(reconcile, parts, &most);
     out->versions = hm_alloc(most, sizeof *out->versions);
     out->answer = answer;
     for (size_t cursor = 0; out->versions_count < most && next_host(reconcile, &cursor, &host);) {
-        if (out->parts >> part_of(&host.id) & 1) {
+        if (out->parts >> bucket_of(&host.id) & 1) {
             out->versions[out->versions_count++] =
                 (struct hm_host_state){.host = host.id, .version = host.version};
         }
@@ -243,11 +243,11 @@ static bool peer_lacks(const struct hm_host_state *theirs, size_t count,
 static void send_deltas(struct hm_reconcile *reconcile, const struct hm_peer *to,
                         const struct hm_reconcile_versions *versions)
 {
-    size_t told = versions->versions_count;
-    struct hm_host_state *theirs = hm_alloc(told, sizeof *theirs);
-    if (told) {
-        memcpy(theirs, versions->versions, told * sizeof *theirs);
-        HM_SORT(theirs, told, compare_hosts);
+    size_t reported = versions->versions_count;
+    struct hm_host_state *theirs = hm_alloc(reported, sizeof *theirs);
+    if (reported) {
+        memcpy(theirs, versions->versions, reported * sizeof *theirs);
+        HM_SORT(theirs, reported, compare_hosts);
     }
     struct hm_host_state *deltas = hm_alloc(DELTAS_MAX, sizeof *deltas);
     HM_LOCAL(hm_buf, configs); /* concatenated */
@@ -255,7 +255,7 @@ static void send_deltas(struct hm_reconcile *reconcile, const struct hm_peer *to
     uint32_t count = 0;
     for (size_t cursor = 0; count < DELTAS_MAX && next_host(reconcile, &cursor, &host);) {
         size_t before = configs.size;
-        if (!(versions->parts >> part_of(&host.id) & 1) || !peer_lacks(theirs, told, &host)) {
+        if (!(versions->parts >> bucket_of(&host.id) & 1) || !peer_lacks(theirs, reported, &host)) {
             continue;
         }
         reconcile->hosts.config(reconcile->hosts.context, &host.id, &configs);
@@ -280,8 +280,8 @@ static void send_deltas(struct hm_reconcile *reconcile, const struct hm_peer *to
 
 /* ---- messages ---- */
 
-static enum hm_status take_push(struct hm_reconcile *reconcile, hm_ms now,
-                                const struct hm_peer *from, const struct hm_host_state *state)
+static enum hm_status handle_push(struct hm_reconcile *reconcile, hm_ms now,
+                                  const struct hm_peer *from, const struct hm_host_state *state)
 {
     enum hm_status status = hm_reconcile_offer(reconcile, now, state);
     if (status != HM_OK && status != HM_STALE) {
@@ -295,15 +295,15 @@ static enum hm_status take_push(struct hm_reconcile *reconcile, hm_ms now,
     return status;
 }
 
-static enum hm_status take_summary(struct hm_reconcile *reconcile, const struct hm_peer *from,
-                                   const struct hm_reconcile_summary *summary)
+static enum hm_status handle_summary(struct hm_reconcile *reconcile, const struct hm_peer *from,
+                                     const struct hm_reconcile_summary *summary)
 {
-    const struct hm_reconcile_part *ours = parts_of(reconcile);
+    const struct hm_reconcile_bucket *ours = compute_buckets(reconcile);
     unsigned differing = 0;
-    if (summary->parts_count != HM_RECONCILE_PARTS) {
+    if (summary->parts_count != HM_RECONCILE_BUCKETS) {
         return HM_BAD_ARGUMENT;
     }
-    for (unsigned i = 0; i < HM_RECONCILE_PARTS; i++) {
+    for (unsigned i = 0; i < HM_RECONCILE_BUCKETS; i++) {
         bool same =
             summary->parts[i].sum == ours[i].sum && summary->parts[i].count == ours[i].count;
         differing |= same ? 0 : 1u << i;
@@ -315,8 +315,8 @@ static enum hm_status take_summary(struct hm_reconcile *reconcile, const struct 
     return HM_OK;
 }
 
-static enum hm_status take_versions(struct hm_reconcile *reconcile, const struct hm_peer *from,
-                                    const struct hm_reconcile_versions *versions)
+static enum hm_status handle_versions(struct hm_reconcile *reconcile, const struct hm_peer *from,
+                                      const struct hm_reconcile_versions *versions)
 {
     send_deltas(reconcile, from, versions);
     if (!versions->answer && lacks_any(reconcile, versions)) {
@@ -325,9 +325,9 @@ static enum hm_status take_versions(struct hm_reconcile *reconcile, const struct
     return HM_OK;
 }
 
-static enum hm_status take_deltas(struct hm_reconcile *reconcile, hm_ms now,
-                                  const struct hm_peer *from,
-                                  const struct hm_reconcile_deltas *deltas)
+static enum hm_status handle_deltas(struct hm_reconcile *reconcile, hm_ms now,
+                                    const struct hm_peer *from,
+                                    const struct hm_reconcile_deltas *deltas)
 {
     bool progress = false;
     enum hm_status status = HM_OK;
@@ -348,13 +348,13 @@ enum hm_status hm_reconcile_input(struct hm_reconcile *reconcile, hm_ms now,
 {
     switch (message->kind) {
     case HM_MSG_push:
-        return take_push(reconcile, now, from, &message->push.state);
+        return handle_push(reconcile, now, from, &message->push.state);
     case HM_MSG_reconcile_summary:
-        return take_summary(reconcile, from, &message->reconcile_summary);
+        return handle_summary(reconcile, from, &message->reconcile_summary);
     case HM_MSG_reconcile_versions:
-        return take_versions(reconcile, from, &message->reconcile_versions);
+        return handle_versions(reconcile, from, &message->reconcile_versions);
     case HM_MSG_reconcile_deltas:
-        return take_deltas(reconcile, now, from, &message->reconcile_deltas);
+        return handle_deltas(reconcile, now, from, &message->reconcile_deltas);
     default:
         return HM_BAD_ARGUMENT;
     }

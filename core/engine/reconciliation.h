@@ -8,7 +8,7 @@
 
 #include "core/engine/effect.h"
 
-#define HM_RECONCILE_PARTS 16u /* buckets per summary; must match the message table */
+#define HM_RECONCILE_BUCKETS 16u /* buckets per summary; must match the message table */
 
 /* A host that is a member. */
 struct hm_reconcile_host {
@@ -23,16 +23,16 @@ struct hm_reconcile_hosts {
     /* Stores a copy of a pushed config. Returns HM_OK if the config is newer or the host becomes
      * shared, HM_STALE if nothing changes, HM_NOT_FOUND if the host is not a member, HM_DENIED
      * if the host did not sign the config, or HM_BAD_BYTES. */
-    enum hm_status (*take)(void *context, const struct hm_host_state *state);
+    enum hm_status (*deliver)(void *context, const struct hm_host_state *state);
     /* Looks up a host. Returns false if it is not a member. */
     bool (*find)(void *context, const struct hm_id *id, struct hm_reconcile_host *out);
     /* Iterates over the shared hosts. Start with a cursor of 0. Returns false at the end. */
     bool (*next)(void *context, size_t *cursor, struct hm_reconcile_host *out);
     /* Appends the config of a shared host, exactly as received. */
     void (*config)(void *context, const struct hm_id *id, struct hm_buf *out);
-    /* Returns HM_RECONCILE_PARTS checksums of the shared hosts, maintained with
+    /* Returns HM_RECONCILE_BUCKETS checksums of the shared hosts, maintained with
      * hm_reconcile_count. */
-    const struct hm_reconcile_part *(*parts)(void *context);
+    const struct hm_reconcile_bucket *(*parts)(void *context);
 };
 
 /* A buffered config whose host is not a member yet. */
@@ -61,7 +61,7 @@ void hm_reconcile_init(struct hm_reconcile *reconcile, const struct hm_reconcile
 void hm_reconcile_fini(struct hm_reconcile *reconcile);
 
 /* Adds a shared host to the checksums, or removes it. Call before and after each version change. */
-void hm_reconcile_count(struct hm_reconcile_part parts[HM_RECONCILE_PARTS],
+void hm_reconcile_count(struct hm_reconcile_bucket parts[HM_RECONCILE_BUCKETS],
                         const struct hm_id *host, const struct hm_version *version, bool in);
 
 /* Offers a config from a push or a peer. Returns the status of the `take` callback, HM_NOT_READY

@@ -28,7 +28,7 @@ uint64_t hm_ring_hash(const struct hm_id *id)
 
 /* The finalizer of SplitMix64 (Steele, Lea, Flood 2014): cheap, as the strong hash of the id is
  * made once for all rings. */
-uint64_t hm_ring_place(uint32_t ring, uint64_t hash)
+uint64_t hm_ring_position(uint32_t ring, uint64_t hash)
 {
     uint64_t place = hash + (ring + 1) * 0x9e3779b97f4a7c15u;
     place = (place ^ place >> 30) * 0xbf58476d1ce4e5b9u;
@@ -55,7 +55,7 @@ void hm_rings_fini(struct hm_rings *rings)
 
 static struct key key_of(uint32_t ring, const struct hm_id *id)
 {
-    return (struct key){id, hm_ring_place(ring, hm_ring_hash(id))};
+    return (struct key){id, hm_ring_position(ring, hm_ring_hash(id))};
 }
 
 static bool is_before(const struct hm_rings *rings, uint32_t ring, uint32_t member,
@@ -104,7 +104,7 @@ static void resize_block(struct hm_rings_block *block, uint32_t count)
     block->count = count;
 }
 
-static void split(struct hm_rings_ring *ring, size_t at)
+static void split_block(struct hm_rings_ring *ring, size_t at)
 {
     insert_block(ring, at + 1);
     struct hm_rings_block *first = &ring->blocks[at];
@@ -126,7 +126,7 @@ static void add_to_ring(struct hm_rings *rings, uint32_t number, uint32_t member
         spot = (struct spot){ring->count - 1, ring->blocks[ring->count - 1].count};
     }
     if (ring->blocks[spot.block].count == BLOCK_MAX) {
-        split(ring, spot.block);
+        split_block(ring, spot.block);
         uint32_t half = ring->blocks[spot.block].count;
         if (spot.at > half) {
             spot = (struct spot){spot.block + 1, spot.at - half};
@@ -150,7 +150,7 @@ void hm_rings_add(struct hm_rings *rings, uint32_t member)
     rings->count += rings->config.rings > 0;
 }
 
-static void take_out(struct hm_rings *rings, uint32_t number, uint32_t member)
+static void remove_from_rings(struct hm_rings *rings, uint32_t number, uint32_t member)
 {
     struct hm_rings_ring *ring = &rings->rings[number];
     struct key key = key_of(number, rings->config.id_of(rings->config.context, member));
@@ -170,7 +170,7 @@ static void take_out(struct hm_rings *rings, uint32_t number, uint32_t member)
 void hm_rings_remove(struct hm_rings *rings, uint32_t member)
 {
     for (uint32_t ring = 0; ring < rings->config.rings; ring++) {
-        take_out(rings, ring, member);
+        remove_from_rings(rings, ring, member);
     }
     rings->count -= rings->config.rings > 0;
 }

@@ -13,11 +13,11 @@
 #define HM_RINGS_DEPTH     2u
 #define HM_RINGS_SLICE_MAX (2u * HM_RINGS_DEPTH * HM_RINGS_MAX)
 
-/* Returns the hash of an id for hm_ring_place. All nodes compute the same value. */
+/* Returns the hash of an id for hm_ring_position. All nodes compute the same value. */
 uint64_t hm_ring_hash(const struct hm_id *id);
 /* Returns a node's position on ring `ring`, counted from 0. Rings are sorted by position, then
  * id. */
-uint64_t hm_ring_place(uint32_t ring, uint64_t hash);
+uint64_t hm_ring_position(uint32_t ring, uint64_t hash);
 
 struct hm_rings_config {
     uint32_t rings; /* 1..HM_RINGS_MAX; 0: HM_RINGS_DEFAULT */

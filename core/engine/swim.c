@@ -4,28 +4,28 @@
 #include "core/base/memory.h"
 #include "core/engine/swim_internal.h"
 
-#define INDIRECT_EACH     4u   /* concurrent indirect probes per requester */
-#define TIMEOUT_MS        150u /* per probe phase, in addition to line_ms() */
-#define LINE_MOST_MS      1000u
-#define NONCE_TIME        0xfffull
-#define HELPERS           3u   /* indirect probes after a failed direct probe */
-#define REFUSAL_WINDOW_MS 300u /* HM_SWIM_REFUSALS within this time mean a crash */
-#define TRIES             5u   /* pings per direct probe, to tolerate packet loss */
-#define REFUSED_TRY_MS    30u  /* ping interval after a refusal */
-#define STOPPING_PROBE_MS 500u
-#define GRACE_MOST_S      3600u
-#define STOP_MOST_MS      10000u /* a stopping member that acks after this is alive */
-#define STALLED_MS        100u   /* a tick delayed by more indicates a local stall */
-#define COPIES            3u     /* pings of one probe within TOGETHER_MS mean a stall */
-#define TOGETHER_MS       10u
-#define STALL_TOLD_MS     10000u /* how long acks report a stall */
-#define SLOWED_MOST       10u    /* maximum probe delay in poor health, in intervals */
-#define TURN_MOST         32u    /* maximum probe delay an ack may request, in intervals */
-#define NEWCOMERS_FEW     2u
-#define NEWCOMER_PATIENCE 4u    /* timeout multiplier for a new member's first ack */
-#define ROUND             8u    /* intervals in which each observer of a subject probes it once */
-#define REFUTED_AHEAD     1024u /* maximum incarnation increase per refutation */
-#define ANSWERS           4u    /* round-trip times that refusals must span */
+#define INDIRECT_EACH             4u   /* concurrent indirect probes per requester */
+#define TIMEOUT_MS                150u /* per probe phase, in addition to line_ms() */
+#define LINE_MOST_MS              1000u
+#define NONCE_TIME                0xfffull
+#define HELPERS                   3u   /* indirect probes after a failed direct probe */
+#define REFUSAL_WINDOW_MS         300u /* HM_SWIM_REFUSALS within this time mean a crash */
+#define TRIES                     5u   /* pings per direct probe, to tolerate packet loss */
+#define REFUSED_TRY_MS            30u  /* ping interval after a refusal */
+#define STOPPING_PROBE_MS         500u
+#define GRACE_MOST_S              3600u
+#define STOP_MOST_MS              10000u /* a stopping member that acks after this is alive */
+#define STALLED_MS                100u   /* a tick delayed by more indicates a local stall */
+#define COPIES                    3u     /* pings of one probe within TOGETHER_MS mean a stall */
+#define TOGETHER_MS               10u
+#define STALL_REPORT_MS           10000u /* how long acks report a stall */
+#define SLOWED_MOST               10u    /* maximum probe delay in poor health, in intervals */
+#define TURN_MOST                 32u    /* maximum probe delay an ack may request, in intervals */
+#define NEWCOMERS_FEW             2u
+#define NEW_MEMBER_TIMEOUT_FACTOR 4u /* timeout multiplier for a new member's first ack */
+#define ROUND                     8u /* intervals in which each observer of a subject probes it once */
+#define REFUTED_AHEAD             1024u /* maximum incarnation increase per refutation */
+#define ANSWERS                   4u    /* round-trip times that refusals must span */
 
 /* ---- setting up ---- */
 
@@ -45,10 +45,11 @@ void hm_swim_fini(struct hm_swim *swim)
     *swim = (struct hm_swim){0};
 }
 
-void hm_swim_set_places(struct hm_swim *swim, struct hm_place members, struct hm_place state)
+void hm_swim_set_positions(struct hm_swim *swim, struct hm_feed_position members,
+                           struct hm_feed_position state)
 {
-    swim->members_place = members;
-    swim->state_place = state;
+    swim->members_feed_position = members;
+    swim->state_feed_position = state;
 }
 
 /* ---- round-trip times ---- */
@@ -119,7 +120,7 @@ static void probe_sooner(hm_ms now, struct hm_swim_member *member)
     member->regular_at = later ? soon : member->regular_at;
 }
 
-static void suspect(struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
+static void suspect_member(struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
 {
     member->state = HM_SWIM_STATE_SUSPECT;
     member->since = now + line_ms(swim, member); /* allow time for a refutation */
@@ -243,12 +244,13 @@ static void send_probe_ping(struct hm_swim *swim, hm_ms now, struct hm_swim_memb
 /* Returns the timeout of a direct probe. Local health does not extend it if the control plane
  * asked, because other observers cannot reach the member either. A new member gets longer,
  * because it does not respond until it learns of its admission. */
-static uint32_t patience_ms(const struct hm_swim *swim, const struct hm_swim_member *member)
+static uint32_t direct_probe_timeout_ms(const struct hm_swim *swim,
+                                        const struct hm_swim_member *member)
 {
     bool fresh = member->incarnation == 0 && !member->inherited && !member->temporary;
-    uint32_t times = member->asked ? 1 : swim->health + 1;
-    if (fresh && !member->asked && times < NEWCOMER_PATIENCE) {
-        times = NEWCOMER_PATIENCE;
+    uint32_t times = member->requested ? 1 : swim->health + 1;
+    if (fresh && !member->requested && times < NEW_MEMBER_TIMEOUT_FACTOR) {
+        times = NEW_MEMBER_TIMEOUT_FACTOR;
     }
     return TIMEOUT_MS * times + line_ms(swim, member);
 }
@@ -267,7 +269,7 @@ static void begin_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_member *
         .regular = regular,
         .nonce = new_nonce(swim, now),
         .begun = now,
-        .timeout_ms = patience_ms(swim, member),
+        .timeout_ms = direct_probe_timeout_ms(swim, member),
     };
     send_probe_ping(swim, now, member);
 }
@@ -314,7 +316,7 @@ static void probe_answered(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
                            bool directly)
 {
     bool regular = member->probe.regular;
-    bool asked = member->asked;
+    bool requested = member->requested;
     swim->health -= swim->health > 0;
     if (member->state == HM_SWIM_STATE_STOPPING && now >= member->since + STOP_MOST_MS) {
         member->state = HM_SWIM_STATE_ALIVE;
@@ -323,14 +325,14 @@ static void probe_answered(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
     end_probe(swim, now, member);
     forget_refusals(member);
     member->sign_at = now;
-    member->asked = false;
+    member->requested = false;
     if (member->state == HM_SWIM_STATE_ALIVE) {
         member->confirmed = 0; /* those suspicions predate this ack */
     }
     if (regular) {
         note_regular_probe(swim, now, member, !directly);
     }
-    if (asked && member->state == HM_SWIM_STATE_ALIVE && !member->lossy) {
+    if (requested && member->state == HM_SWIM_STATE_ALIVE && !member->lossy) {
         hm_swim_notify(swim, HM_SWIM_WELL, member);
     }
 }
@@ -341,8 +343,8 @@ static void probe_failed(struct hm_swim *swim, hm_ms now, struct hm_swim_member 
     end_probe(swim, now, member);
     if (member->state == HM_SWIM_STATE_ALIVE) {
         /* Missing nacks suggest that this node is partitioned or slow (Lifeguard). */
-        adjust_health(swim, probe.asked ? probe.asked - probe.nacked : 1);
-        suspect(swim, now, member);
+        adjust_health(swim, probe.requested ? probe.requested - probe.nacked : 1);
+        suspect_member(swim, now, member);
     }
     if (probe.regular && member->state == HM_SWIM_STATE_SUSPECT) {
         note_regular_probe(swim, now, member, true);
@@ -350,7 +352,7 @@ static void probe_failed(struct hm_swim *swim, hm_ms now, struct hm_swim_member 
 }
 
 /* Requests indirect probes from HELPERS nodes, chosen at random among live subjects and helpers. */
-static void ask_helpers(struct hm_swim *swim, struct hm_swim_member *member)
+static void request_indirect_probes(struct hm_swim *swim, struct hm_swim_member *member)
 {
     struct hm_swim_probe *probe = &member->probe;
     struct hm_message message = HM_MSG(probe_request);
@@ -366,7 +368,7 @@ static void ask_helpers(struct hm_swim *swim, struct hm_swim_member *member)
         if (hm_random_below(&swim->random, all - i) < wanted && fit) {
             hm_outbox_send(&swim->outbox,
                            subject ? &subject->peer : &swim->helpers[i - swim->count], &message);
-            probe->asked++;
+            probe->requested++;
             wanted--;
         }
     }
@@ -378,10 +380,10 @@ static void continue_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
     hm_ms direct_until = probe->begun + probe->timeout_ms;
     if (!probe->indirect && now >= direct_until) {
         if (member->state == HM_SWIM_STATE_ALIVE) {
-            ask_helpers(swim, member);
+            request_indirect_probes(swim, member);
             hm_swim_notify(swim, HM_SWIM_DOUBT, member);
         }
-        if (!probe->asked) {
+        if (!probe->requested) {
             probe_failed(swim, now, member);
         }
     } else if (now >= direct_until + probe->timeout_ms) {
@@ -400,7 +402,7 @@ static void tick_member(struct hm_swim *swim, hm_ms now, struct hm_swim_member *
         if (member->state == HM_SWIM_STATE_SUSPECT) {
             report_gone(swim, member);
         } else {
-            suspect(swim, now, member);
+            suspect_member(swim, now, member);
         }
     }
     if (now >= member->regular_at) {
@@ -429,7 +431,7 @@ static void shift_clocks(struct hm_swim *swim, hm_ms now, hm_ms late)
     for (size_t i = 0; i < swim->indirect_count; i++) {
         swim->indirect_probes[i].until += late;
     }
-    swim->stalled_until = now + STALL_TOLD_MS;
+    swim->stalled_until = now + STALL_REPORT_MS;
     adjust_health(swim, 1);
 }
 
@@ -443,16 +445,16 @@ static enum hm_status begin_indirect(struct hm_swim *swim, hm_ms now, const stru
         return HM_OK;
     }
     size_t same = HM_SUM(swim->indirect_probes, swim->indirect_count, one,
-                         hm_id_equal(&one->asker.id, &from->id));
+                         hm_id_equal(&one->requester.id, &from->id));
     if (same == INDIRECT_EACH || swim->indirect_count == HM_SWIM_INDIRECT_MAX) {
         return HM_FULL;
     }
     struct hm_swim_indirect_probe *indirect =
         &HM_APPEND(swim->indirect_probes, swim->indirect_count);
     *indirect = (struct hm_swim_indirect_probe){
-        .asker = *from,
+        .requester = *from,
         .target = {request->target, request->target_addr},
-        .asker_nonce = request->nonce,
+        .requester_nonce = request->nonce,
         .nonce = new_nonce(swim, now),
         .again_at = now + TIMEOUT_MS / 3,
         .until = now + TIMEOUT_MS + answer_time(swim, hm_swim_find(swim, &request->target)),
@@ -512,12 +514,12 @@ static void note_queued_pings(struct hm_swim *swim, hm_ms now, uint32_t nonce)
     swim->seen_nonce = nonce;
     swim->seen_at = now;
     if (swim->seen_count >= COPIES) {
-        swim->stalled_until = now + STALL_TOLD_MS;
+        swim->stalled_until = now + STALL_REPORT_MS;
     }
 }
 
-static enum hm_status take_ping(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                                const struct hm_ping *ping)
+static enum hm_status handle_ping(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
+                                  const struct hm_ping *ping)
 {
     struct hm_swim_member *member = hm_swim_find(swim, &from->id);
     if (member) {
@@ -538,15 +540,15 @@ static hm_ms slow_down(hm_ms again, uint32_t health, hm_ms most)
     return hm_max(later, again);
 }
 
-static enum hm_status take_ack(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                               const struct hm_ack *ack)
+static enum hm_status handle_ack(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
+                                 const struct hm_ack *ack)
 {
     enum hm_status status = HM_STALE;
     for (size_t i = swim->indirect_count; i-- > 0;) {
         const struct hm_swim_indirect_probe *indirect = &swim->indirect_probes[i];
         if (indirect->nonce == ack->nonce && hm_id_equal(&indirect->target.id, &from->id)) {
-            hm_swim_send_result(swim, &indirect->asker, indirect->asker_nonce, &from->id, true,
-                                ack->incarnation);
+            hm_swim_send_result(swim, &indirect->requester, indirect->requester_nonce, &from->id,
+                                true, ack->incarnation);
             end_indirect(swim, i);
             status = HM_OK;
         }
@@ -581,8 +583,8 @@ static enum hm_status take_ack(struct hm_swim *swim, hm_ms now, const struct hm_
     return status;
 }
 
-static enum hm_status take_result(struct hm_swim *swim, hm_ms now,
-                                  const struct hm_probe_result *result)
+static enum hm_status handle_result(struct hm_swim *swim, hm_ms now,
+                                    const struct hm_probe_result *result)
 {
     struct hm_swim_member *member = hm_swim_find(swim, &result->target);
     if (!member || !member->probe.active || !member->probe.indirect ||
@@ -593,15 +595,15 @@ static enum hm_status take_result(struct hm_swim *swim, hm_ms now,
         note_incarnation(swim, member, result->incarnation);
         probe_answered(swim, now, member, false);
         hm_swim_plan(swim);
-    } else if (member->probe.nacked < member->probe.asked) {
+    } else if (member->probe.nacked < member->probe.requested) {
         member->probe.nacked++;
     }
     return HM_OK;
 }
 
 /* Refutes a suspicion of this node by sending `alive` with a higher incarnation. */
-static enum hm_status refute(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                             uint64_t doubted)
+static enum hm_status refute_suspicion(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
+                                       uint64_t doubted)
 {
     if (doubted > swim->incarnation + REFUTED_AHEAD) {
         return HM_STALE; /* bogus incarnation; refuting it could overflow into the next boot */
@@ -614,16 +616,16 @@ static enum hm_status refute(struct hm_swim *swim, hm_ms now, const struct hm_pe
     return HM_OK;
 }
 
-static enum hm_status take_suspect(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                                   const struct hm_suspect *message)
+static enum hm_status handle_suspect(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
+                                     const struct hm_suspect *message)
 {
     if (hm_id_equal(&message->target, &swim->config.self.id)) {
-        return refute(swim, now, from, message->incarnation);
+        return refute_suspicion(swim, now, from, message->incarnation);
     }
     return HM_NOT_FOUND; /* suspicions of other nodes come by hm_swim_inquire */
 }
 
-static enum hm_status take_alive(struct hm_swim *swim, const struct hm_alive *message)
+static enum hm_status handle_alive(struct hm_swim *swim, const struct hm_alive *message)
 {
     struct hm_swim_member *member = hm_swim_find(swim, &message->target);
     if (!member) {
@@ -634,8 +636,8 @@ static enum hm_status take_alive(struct hm_swim *swim, const struct hm_alive *me
     return HM_OK;
 }
 
-static enum hm_status take_stopping(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                                    const struct hm_stopping *stopping)
+static enum hm_status handle_stopping(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
+                                      const struct hm_stopping *stopping)
 {
     uint64_t incarnation = stopping->incarnation;
     struct hm_swim_member *member = hm_swim_find(swim, &from->id);
@@ -670,24 +672,24 @@ static enum hm_status take_stopping(struct hm_swim *swim, hm_ms now, const struc
     return HM_OK;
 }
 
-static enum hm_status take_message(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                                   const struct hm_message *message)
+static enum hm_status handle_message(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
+                                     const struct hm_message *message)
 {
     switch (message->kind) {
     case HM_MSG_ping:
-        return take_ping(swim, now, from, &message->ping);
+        return handle_ping(swim, now, from, &message->ping);
     case HM_MSG_ack:
-        return take_ack(swim, now, from, &message->ack);
+        return handle_ack(swim, now, from, &message->ack);
     case HM_MSG_probe_request:
         return begin_indirect(swim, now, from, &message->probe_request);
     case HM_MSG_probe_result:
-        return take_result(swim, now, &message->probe_result);
+        return handle_result(swim, now, &message->probe_result);
     case HM_MSG_suspect:
-        return take_suspect(swim, now, from, &message->suspect);
+        return handle_suspect(swim, now, from, &message->suspect);
     case HM_MSG_alive:
-        return take_alive(swim, &message->alive);
+        return handle_alive(swim, &message->alive);
     case HM_MSG_stopping:
-        return take_stopping(swim, now, from, &message->stopping);
+        return handle_stopping(swim, now, from, &message->stopping);
     default:
         return HM_BAD_ARGUMENT;
     }
@@ -696,7 +698,7 @@ static enum hm_status take_message(struct hm_swim *swim, hm_ms now, const struct
 enum hm_status hm_swim_input(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
                              const struct hm_message *message)
 {
-    enum hm_status status = take_message(swim, now, from, message);
+    enum hm_status status = handle_message(swim, now, from, message);
     hm_swim_check(swim, now);
     return status;
 }
@@ -798,11 +800,11 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
     hm_ms earliest = hm_min(due, now);
     due = hm_swim_state_due(member);
     member->since += due < earliest ? earliest - due : 0;
-    if (member->state == HM_SWIM_STATE_SUSPECT && !member->asked) {
+    if (member->state == HM_SWIM_STATE_SUSPECT && !member->requested) {
         /* Confirm the probe, because the control plane suspects unresponsive observers. */
         hm_swim_notify(swim, HM_SWIM_DOUBT, member);
     }
-    member->asked = true;
+    member->requested = true;
     if (member->state == HM_SWIM_STATE_ALIVE && member->urgent_at > now) {
         member->urgent_at = now;
         member->probe.active &= member->probe.timeout_ms < 2 * TIMEOUT_MS + line_ms(swim, member);
@@ -843,7 +845,7 @@ bool hm_swim_presume_stopping(struct hm_swim *swim, hm_ms now, const struct hm_p
             swim, now, &(struct hm_suspect){.target = peer->id, .target_addr = peer->addr});
     }
     if (member && member->incarnation == 0 && member->grace_s == 0) {
-        (void)take_stopping(swim, now, peer, &(struct hm_stopping){.grace_s = grace_s});
+        (void)handle_stopping(swim, now, peer, &(struct hm_stopping){.grace_s = grace_s});
         hm_swim_check(swim, now);
     }
     return member && member->state == HM_SWIM_STATE_STOPPING;

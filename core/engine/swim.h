@@ -54,9 +54,9 @@ struct hm_swim_probe {
     hm_ms try_at;   /* next ping of this probe */
     uint32_t nonce; /* echoed by the matching ack */
     uint32_t timeout_ms;
-    uint8_t tries;  /* pings sent */
-    uint8_t asked;  /* helpers asked for an indirect probe */
-    uint8_t nacked; /* helpers that sent a nack; <= asked */
+    uint8_t tries;     /* pings sent */
+    uint8_t requested; /* helpers asked for an indirect probe */
+    uint8_t nacked;    /* helpers that sent a nack; <= asked */
     bool active;
     bool regular;  /* a scheduled probe, counted for one-way loss; otherwise urgent */
     bool indirect; /* the probe is in its indirect phase */
@@ -83,16 +83,16 @@ struct hm_swim_member {
     bool refusable : 1; /* no refusal has been counted for the latest ping */
     bool knows : 1;     /* the last ping was acked, so the next may use a brief frame */
     bool lossy : 1;     /* reported as gone for one-way loss */
-    bool asked : 1;     /* an inquiry from the control plane is pending */
+    bool requested : 1; /* an inquiry from the control plane is pending */
     bool temporary : 1; /* not a subject; monitored for a limited time on request */
     bool inherited : 1; /* became a subject when its likely observer failed */
 };
 
-/* An indirect probe on behalf of the node `asker`. */
+/* An indirect probe on behalf of the node `requester`. */
 struct hm_swim_indirect_probe {
-    struct hm_peer asker;
+    struct hm_peer requester;
     struct hm_peer target;
-    uint32_t asker_nonce;
+    uint32_t requester_nonce;
     uint32_t nonce;
     hm_ms again_at; /* time of the second ping; HM_NEVER once sent */
     hm_ms until;    /* a later ack is not forwarded */
@@ -102,8 +102,8 @@ struct hm_swim {
     struct hm_swim_config config;
     struct hm_random random;
     struct hm_outbox outbox;
-    struct hm_place members_place;
-    struct hm_place state_place;
+    struct hm_feed_position members_feed_position;
+    struct hm_feed_position state_feed_position;
     uint64_t incarnation; /* this node's incarnation */
     uint32_t health;      /* Lifeguard's local health multiplier; 0 is healthy */
     /* pings of one probe that arrived together, which indicates a local stall */
@@ -133,7 +133,8 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
  * many as are needed. */
 void hm_swim_set_helpers(struct hm_swim *swim, const struct hm_peer *helpers, size_t count);
 /* Sets this node's positions in the `members` and `state` feeds, which pings and acks piggyback. */
-void hm_swim_set_places(struct hm_swim *swim, struct hm_place members, struct hm_place state);
+void hm_swim_set_positions(struct hm_swim *swim, struct hm_feed_position members,
+                           struct hm_feed_position state);
 
 /* Handles an authenticated ping, ack, probe_request, probe_result, suspect, alive or stopping
  * from `from`. Returns HM_STALE (unsolicited or outdated), HM_NOT_FOUND (the node is not

@@ -19,7 +19,7 @@ static void check_member(const struct hm_swim *swim, size_t at)
     HM_ASSERT(member->state >= HM_SWIM_STATE_ALIVE && member->state <= HM_SWIM_STATE_GONE);
     HM_ASSERT(member->confirmed <= HM_SWIM_CONFIRMERS_MAX);
     HM_ASSERT(member->refusals < HM_SWIM_REFUSALS); /* reset when the member becomes GONE */
-    HM_ASSERT(member->probe.nacked <= member->probe.asked);
+    HM_ASSERT(member->probe.nacked <= member->probe.requested);
     HM_ASSERT(member->temporary || at == 0 || !member[-1].temporary); /* subjects come first */
     HM_ASSERT(swim->due <= hm_swim_member_due(member));               /* no timer is missed */
     check_history(member);

@@ -16,8 +16,8 @@ void hm_swim_send_ping(struct hm_swim *swim, const struct hm_peer *to, uint32_t 
 {
     send_message(swim, to, wants & HM_SWIM_WANTS_FULL,
                  &HM_MSG(ping, .nonce = nonce, .wants = (uint8_t)wants,
-                         .incarnation = swim->incarnation, .members = swim->members_place,
-                         .state = swim->state_place));
+                         .incarnation = swim->incarnation, .members = swim->members_feed_position,
+                         .state = swim->state_feed_position));
 }
 
 void hm_swim_send_ack(struct hm_swim *swim, hm_ms now, const struct hm_peer *to,
@@ -26,7 +26,8 @@ void hm_swim_send_ack(struct hm_swim *swim, hm_ms now, const struct hm_peer *to,
     send_message(swim, to, ping->wants & HM_SWIM_WANTS_FULL,
                  &HM_MSG(ack, .nonce = ping->nonce, .again_ms = (uint32_t)again_ms,
                          .stalled = now < swim->stalled_until, .incarnation = swim->incarnation,
-                         .members = swim->members_place, .state = swim->state_place));
+                         .members = swim->members_feed_position,
+                         .state = swim->state_feed_position));
 }
 
 void hm_swim_send_suspect(struct hm_swim *swim, const struct hm_peer *to,

@@ -39,7 +39,7 @@ static hm_ms probe_due(const struct hm_swim_probe *probe)
     return hm_min(probe->try_at, direct_until);
 }
 
-static void earlier(hm_ms *due, hm_ms other)
+static void earlier_time(hm_ms *due, hm_ms other)
 {
     *due = hm_min(other, *due);
 }
@@ -47,8 +47,8 @@ static void earlier(hm_ms *due, hm_ms other)
 hm_ms hm_swim_member_due(const struct hm_swim_member *member)
 {
     hm_ms due = hm_swim_state_due(member);
-    earlier(&due, member->regular_at);
-    earlier(&due, member->probe.active ? probe_due(&member->probe) : member->urgent_at);
+    earlier_time(&due, member->regular_at);
+    earlier_time(&due, member->probe.active ? probe_due(&member->probe) : member->urgent_at);
     return due;
 }
 
@@ -56,11 +56,11 @@ void hm_swim_plan(struct hm_swim *swim)
 {
     hm_ms due = HM_NEVER;
     for (size_t i = 0; i < swim->indirect_count; i++) {
-        earlier(&due, swim->indirect_probes[i].until);
-        earlier(&due, swim->indirect_probes[i].again_at);
+        earlier_time(&due, swim->indirect_probes[i].until);
+        earlier_time(&due, swim->indirect_probes[i].again_at);
     }
     for (size_t i = 0; i < swim->count; i++) {
-        earlier(&due, hm_swim_member_due(&swim->members[i]));
+        earlier_time(&due, hm_swim_member_due(&swim->members[i]));
     }
     swim->due = due;
 }

@@ -18,7 +18,7 @@ static hm_ms first_turn(struct hm_swim *swim, hm_ms now)
     return now + 1 + hm_random_below(&swim->random, HM_SWIM_INTERVAL_MS);
 }
 
-static struct hm_swim_member newcomer(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer)
+static struct hm_swim_member new_member(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer)
 {
     return (struct hm_swim_member){.peer = *peer,
                                    .state = HM_SWIM_STATE_ALIVE,
@@ -89,7 +89,7 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
         /* State observed at the old address does not apply to a new address. */
         bool keeps_state = old && (old->state == HM_SWIM_STATE_STOPPING ||
                                    hm_addr_equal(&old->peer.addr, &subjects[i].addr));
-        members[kept] = keeps_state ? *old : newcomer(swim, now, &subjects[i]);
+        members[kept] = keeps_state ? *old : new_member(swim, now, &subjects[i]);
         members[kept].inherited = old && !old->temporary ? old->inherited : lost;
         if (members[kept].temporary) { /* schedule its first regular probe */
             members[kept].regular_at = first_turn(swim, now);
@@ -123,7 +123,7 @@ void hm_swim_forget(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
     if (member->temporary) {
         HM_REMOVE(swim->members, swim->count, (size_t)(member - swim->members), 1);
     } else {
-        *member = newcomer(swim, now, &(struct hm_peer){*id, member->peer.addr});
+        *member = new_member(swim, now, &(struct hm_peer){*id, member->peer.addr});
     }
     hm_swim_plan(swim);
     hm_swim_check(swim, now);
@@ -156,7 +156,7 @@ struct hm_swim_member *hm_swim_add_temporary(struct hm_swim *swim, hm_ms now,
         return NULL;
     }
     struct hm_swim_member *member = &HM_APPEND(swim->members, swim->count);
-    *member = newcomer(swim, now, &peer);
+    *member = new_member(swim, now, &peer);
     member->temporary = true;
     member->regular_at = now + HM_SWIM_TEMPORARY_MS; /* expiry */
     member->incarnation = about->incarnation;

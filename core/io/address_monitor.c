@@ -44,10 +44,10 @@ struct hm_address_monitor {
     struct hm_timer *restart;
     struct hm_daemon *daemon; /* NULL: there is no suitable address */
     struct hm_standby *standby;
-    struct hm_own_address own; /* address of the daemon */
-    hm_ms lost_at;             /* time since the address is missing; 0: it is there */
-    char why[WHY_BYTES];       /* what the node waits for; empty: nothing */
-    bool changed;              /* the machine's addresses changed since the last check */
+    struct hm_selected_address own; /* address of the daemon */
+    hm_ms lost_at;                  /* time since the address is missing; 0: it is there */
+    char why[WHY_BYTES];            /* what the node waits for; empty: nothing */
+    bool changed;                   /* the machine's addresses changed since the last check */
     bool ready;
     bool moving; /* the daemon is stopping, to start at another address */
     bool stopping;
@@ -73,44 +73,45 @@ static bool has_company(const struct hm_address_monitor *roaming)
 }
 
 struct knowledge {
-    struct hm_own_status_fields facts;
-    struct hm_own_peer peers[HM_RESOLVER_ADDRS_MAX];
+    struct hm_address_inputs details;
+    struct hm_join_route peers[HM_RESOLVER_ADDRS_MAX];
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
 };
 
-static void gather_facts(const struct hm_address_monitor *roaming, bool here, struct knowledge *out)
+static void gather_interfaces(const struct hm_address_monitor *roaming, bool here,
+                              struct knowledge *out)
 {
     const struct hm_address_monitor_config *config = &roaming->config;
     bool adopts = roaming->adopted.udp > 0;
-    struct hm_own_status_fields *facts = &out->facts;
-    *facts = (struct hm_own_status_fields){
+    struct hm_address_inputs *details = &out->details;
+    *details = (struct hm_address_inputs){
         .advertise = config->advertise,
         .family = adopts ? hm_socket_family(roaming->adopted.udp) : 0,
         .joins = config->join_count > 0,
         .on_loopback = hm_join_routes_on_loopback(config->join, config->join_count),
         .peers = out->peers,
-        .last = !roaming->daemon                    ? roaming->last
-                : roaming->own.kind <= HM_OWN_SPARE ? (struct hm_addr){0}
-                                                    : roaming->own.addr,
+        .last = !roaming->daemon                               ? roaming->last
+                : roaming->own.kind <= HM_ADDRESS_SOURCE_SPARE ? (struct hm_addr){0}
+                                                               : roaming->own.addr,
         .free = roaming->daemon && here && !has_company(roaming),
         .links = out->links,
     };
-    if (!hm_addr_is_none(&facts->advertise)) {
+    if (!hm_addr_is_none(&details->advertise)) {
         /* With passed sockets the address may belong to a gateway that forwards to them. */
-        facts->advertise_here = adopts || hm_route_is_own(&facts->advertise);
+        details->advertise_here = adopts || hm_route_is_own(&details->advertise);
         return;
     }
-    facts->peer_count = hm_join_routes_list(roaming->routes, out->peers);
-    facts->link_count = hm_route_link_addrs(out->links);
-    for (size_t i = 0; i < facts->link_count;
+    details->peer_count = hm_join_routes_list(roaming->routes, out->peers);
+    details->link_count = hm_route_link_addrs(out->links);
+    for (size_t i = 0; i < details->link_count;
          i++) { /* never prefer the previous address on a virtual interface */
-        if (out->links[i].spare && hm_addr_same_ip(&out->links[i].addr, &facts->last)) {
-            facts->last = (struct hm_addr){0};
+        if (out->links[i].spare && hm_addr_same_ip(&out->links[i].addr, &details->last)) {
+            details->last = (struct hm_addr){0};
         }
     }
-    facts->last_here = !hm_addr_is_none(&facts->last) && hm_route_is_own(&facts->last);
-    (void)hm_route_default_source(4, &facts->route4);
-    (void)hm_route_default_source(6, &facts->route6);
+    details->last_here = !hm_addr_is_none(&details->last) && hm_route_is_own(&details->last);
+    (void)hm_route_default_source(4, &details->route4);
+    (void)hm_route_default_source(6, &details->route6);
 }
 
 static struct hm_addr last_address(const char *data)
@@ -180,7 +181,7 @@ static enum hm_status open_sockets(struct hm_address_monitor *roaming, const str
 /* Starts a daemon at this address. Descriptors that must outlive the daemon are passed as
  * copies. */
 static enum hm_status start_daemon(struct hm_address_monitor *roaming,
-                                   const struct hm_own_address *own, struct hm_buf *error)
+                                   const struct hm_selected_address *own, struct hm_buf *error)
 {
     const struct hm_address_monitor_config *config = &roaming->config;
     struct hm_node_config node = *config->node;
@@ -240,10 +241,10 @@ static void set_why(struct hm_address_monitor *roaming, const char *why)
 }
 
 static void wait_for_address(struct hm_address_monitor *roaming,
-                             const struct hm_own_status_fields *facts)
+                             const struct hm_address_inputs *details)
 {
     HM_LOCAL(hm_buf, text);
-    hm_address_selection_explain(facts, &text);
+    hm_address_selection_explain(details, &text);
     const char *why = hm_buf_text(&text);
     if (!*roaming->why && !roaming->daemon) {
         log_line(roaming, HM_LOG_WARN, "msg=\"no address\" next=\"%s\"", why);
@@ -258,8 +259,8 @@ static void wait_for_address(struct hm_address_monitor *roaming,
 /* Schedules the next address check. Address changes are reported by netlink and need no timer. */
 static void set_next_look(struct hm_address_monitor *roaming)
 {
-    bool found = roaming->own.kind != HM_OWN_CONFIGURED;
-    bool seldom = !roaming->watch || (found && roaming->own.kind <= HM_OWN_OTHER);
+    bool found = roaming->own.kind != HM_ADDRESS_SOURCE_CONFIGURED;
+    bool seldom = !roaming->watch || (found && roaming->own.kind <= HM_ADDRESS_SOURCE_OTHER);
     hm_timer_set(roaming->look, *roaming->why              ? LOOK_MS
                                 : found && !roaming->ready ? JOINING_MS
                                 : seldom                   ? SELDOM_MS
@@ -271,9 +272,9 @@ static enum hm_status look_for_first(struct hm_address_monitor *roaming, struct 
 {
     struct knowledge known;
     enum hm_status status = HM_OK;
-    gather_facts(roaming, false, &known);
-    struct hm_own_address best = hm_address_selection_choose(&known.facts);
-    if (best.kind != HM_OWN_NONE) {
+    gather_interfaces(roaming, false, &known);
+    struct hm_selected_address best = hm_address_selection_choose(&known.details);
+    if (best.kind != HM_ADDRESS_SOURCE_NONE) {
         status = start_daemon(roaming, &best, error);
         if (status == HM_OK) {
             set_why(roaming, "");
@@ -284,11 +285,11 @@ static enum hm_status look_for_first(struct hm_address_monitor *roaming, struct 
         }
         hm_buf_clear(error); /* the address disappeared while the daemon started */
     }
-    wait_for_address(roaming, &known.facts);
+    wait_for_address(roaming, &known.details);
     return HM_OK;
 }
 
-static void tell_lost(struct hm_address_monitor *roaming, bool here)
+static void report_lost(struct hm_address_monitor *roaming, bool here)
 {
     const char *text = HM_IP_TEXT(&roaming->own.addr);
     if (here && roaming->lost_at) {
@@ -305,16 +306,16 @@ static void tell_lost(struct hm_address_monitor *roaming, bool here)
 static void look_for_better(struct hm_address_monitor *roaming)
 {
     struct knowledge known;
-    bool here = (roaming->adopted.udp > 0 && roaming->own.kind == HM_OWN_CONFIGURED) ||
+    bool here = (roaming->adopted.udp > 0 && roaming->own.kind == HM_ADDRESS_SOURCE_CONFIGURED) ||
                 hm_route_is_own(&roaming->own.addr);
-    tell_lost(roaming, here);
-    gather_facts(roaming, here, &known);
-    struct hm_own_address best = hm_address_selection_choose(&known.facts);
+    report_lost(roaming, here);
+    gather_interfaces(roaming, here, &known);
+    struct hm_selected_address best = hm_address_selection_choose(&known.details);
     if (hm_addr_same_ip(&best.addr, &roaming->own.addr) && best.kind > roaming->own.kind) {
         roaming->own.kind = best.kind;
     }
     if (!here) {
-        wait_for_address(roaming, &known.facts);
+        wait_for_address(roaming, &known.details);
     }
     bool soon = !here && uv_now(roaming->loop) - roaming->lost_at < LOST_MS;
     if (!soon && hm_address_selection_moves(&roaming->own, here, has_company(roaming), &best)) {
@@ -409,7 +410,7 @@ static void open_routes(struct hm_address_monitor *roaming)
 }
 
 /* Acquires the resources that are held between daemons too: sockets, lock and control socket. */
-static enum hm_status take_hold(struct hm_address_monitor *roaming, struct hm_buf *error)
+static enum hm_status acquire_resources(struct hm_address_monitor *roaming, struct hm_buf *error)
 {
     const struct hm_address_monitor_config *config = &roaming->config;
     enum hm_status status = HM_OK;
@@ -450,7 +451,7 @@ enum hm_status hm_address_monitor_open(uv_loop_t *loop,
         roaming->watch =
             hm_watch_open(loop, roaming->watch_fd, HM_WATCH_READ, on_addresses, roaming);
     }
-    enum hm_status status = take_hold(roaming, error);
+    enum hm_status status = acquire_resources(roaming, error);
     if (status == HM_OK) {
         open_routes(roaming);
         if (roaming->routes && hm_join_routes_pending(roaming->routes)) {

@@ -6,36 +6,37 @@
 #include "core/io/interface_addresses.h"
 
 /* The reason for selecting an address, in increasing order of preference. */
-enum hm_own_kind {
-    HM_OWN_NONE,       /* no suitable address: wait */
-    HM_OWN_LOOPBACK,   /* the machine has no other address, and `join` is empty */
-    HM_OWN_SPARE,      /* first start only: a last resort, such as the address of docker0 */
-    HM_OWN_OTHER,      /* first start only: the address of an interface */
-    HM_OWN_LAST,       /* the address of the last run, or its successor in the same network */
-    HM_OWN_ROUTE6,     /* source address of the IPv6 default route */
-    HM_OWN_ROUTE4,     /* source address of the IPv4 default route; preferred, so that nodes without
-                          peers choose the same family */
-    HM_OWN_NAMED,      /* a local address that is listed in `join` */
-    HM_OWN_PEERS,      /* source address of the route to the machines in `join` */
-    HM_OWN_ANSWERED,   /* like HM_OWN_PEERS, and one of those machines accepted a connection */
-    HM_OWN_CONFIGURED, /* given by `advertise` */
+enum hm_address_source {
+    HM_ADDRESS_SOURCE_NONE,     /* no suitable address: wait */
+    HM_ADDRESS_SOURCE_LOOPBACK, /* the machine has no other address, and `join` is empty */
+    HM_ADDRESS_SOURCE_SPARE, /* first start only: a last resort, such as the address of docker0 */
+    HM_ADDRESS_SOURCE_OTHER, /* first start only: the address of an interface */
+    HM_ADDRESS_SOURCE_LAST,  /* the address of the last run, or its successor in the same network */
+    HM_ADDRESS_SOURCE_ROUTE6, /* source address of the IPv6 default route */
+    HM_ADDRESS_SOURCE_ROUTE4, /* source address of the IPv4 default route; preferred, so that nodes
+                      without peers choose the same family */
+    HM_ADDRESS_SOURCE_NAMED,  /* a local address that is listed in `join` */
+    HM_ADDRESS_SOURCE_PEERS,  /* source address of the route to the machines in `join` */
+    HM_ADDRESS_SOURCE_ANSWERED, /* like HM_ADDRESS_SOURCE_PEERS, and one of those machines accepted
+                                   a connection */
+    HM_ADDRESS_SOURCE_CONFIGURED, /* given by `advertise` */
 };
 
 /* An address in `join`, and the route to it. */
-struct hm_own_peer {
+struct hm_join_route {
     struct hm_addr addr;
     struct hm_addr source; /* of packets to it; none: there is no route */
     bool own;              /* it is an address of this machine */
     bool answered;         /* a connection from `source` was accepted */
 };
 
-struct hm_own_status_fields {
+struct hm_address_inputs {
     struct hm_addr advertise; /* zero: select the address automatically */
     bool advertise_here;      /* the machine has this address */
     uint8_t family;           /* of the node's sockets, 4 or 6; 0: any */
     bool joins;               /* `join` is not empty */
     bool on_loopback;         /* all addresses in `join` are loopback: a single-machine cluster */
-    const struct hm_own_peer *peers;
+    const struct hm_join_route *peers;
     size_t peer_count;
     struct hm_addr route4; /* sources of the default routes; none: there is none */
     struct hm_addr route6;
@@ -46,20 +47,20 @@ struct hm_own_status_fields {
     size_t link_count;
 };
 
-struct hm_own_address {
-    enum hm_own_kind kind;
-    struct hm_addr addr; /* port 0; none if the kind is HM_OWN_NONE */
+struct hm_selected_address {
+    enum hm_address_source kind;
+    struct hm_addr addr; /* port 0; none if the kind is HM_ADDRESS_SOURCE_NONE */
 };
 
 /* Returns the best address. For a running node, `facts->last` is its current address. */
-struct hm_own_address hm_address_selection_choose(const struct hm_own_status_fields *facts);
+struct hm_selected_address hm_address_selection_choose(const struct hm_address_inputs *details);
 
 /* Returns true if a node at `now` must restart at `best`, because the machine has lost the
  * current address (`here` is false) or `best` has a better kind. If the cluster has other
- * members (`company`), the node keeps a working address unless its kind is HM_OWN_SPARE or
- * lower. */
-bool hm_address_selection_moves(const struct hm_own_address *now, bool here, bool company,
-                                const struct hm_own_address *best);
+ * members (`company`), the node keeps a working address unless its kind is HM_ADDRESS_SOURCE_SPARE
+ * or lower. */
+bool hm_address_selection_moves(const struct hm_selected_address *now, bool here, bool company,
+                                const struct hm_selected_address *best);
 
 /* Appends a message that explains what a node without an address is waiting for, and what to do. */
-void hm_address_selection_explain(const struct hm_own_status_fields *facts, struct hm_buf *out);
+void hm_address_selection_explain(const struct hm_address_inputs *details, struct hm_buf *out);

@@ -93,7 +93,7 @@ static int open_input(const struct job *job)
 }
 
 /* Starts the command. Returns 0 or an error number. */
-static int spawn(const struct job *job, int input, pid_t *pid)
+static int spawn_command(const struct job *job, int input, pid_t *pid)
 {
     char *at = (char *)job->texts.data;
     const char *const arguments[] = {at, NULL};
@@ -113,7 +113,7 @@ static void kill_command(const struct slot *slot)
 
 static void begin_waiting(struct hm_module_runner *runner);
 
-static void tell_failure(const struct slot *slot, int status)
+static void report_failure(const struct slot *slot, int status)
 {
     bool exited = WIFEXITED(status);
     hm_module_log(slot->runner->ctx, HM_LOG_WARN, "command failed", "command=%s %s=%d",
@@ -136,7 +136,7 @@ static void on_ended(void *user, int)
     runner->done++;
     if (status != 0) {
         runner->failed++;
-        tell_failure(slot, status);
+        report_failure(slot, status);
     }
     free_job(&slot->job);
     begin_waiting(runner);
@@ -174,7 +174,7 @@ static int begin_job(struct hm_module_runner *runner, struct job *job)
     if (input < 0) {
         return errno;
     }
-    int why = spawn(job, input, &slot->pid);
+    int why = spawn_command(job, input, &slot->pid);
     close(input);
     if (why != 0) {
         slot->pid = 0; /* hm_child_process_start may have written to it */

@@ -69,7 +69,7 @@ void hm_control_free(struct hm_control_server *control);
 
 struct hm_control_client {
     int fd;
-    uint64_t calls; /* number of the last hm_control_ask call */
+    uint64_t calls; /* number of the last hm_control_request call */
 };
 
 /* Connects to a node. Returns HM_UNREACHABLE if no node listens at `path`, or HM_DENIED without
@@ -95,8 +95,8 @@ HM_MUST_USE enum hm_status hm_control_receive(struct hm_control_client *client, 
 /* Sends a request, receives the response, and replaces control characters in its texts. Returns
  * HM_BAD_BYTES if the response's kind is not `want`. `answer->kind` is HM_MSG_NONE if no valid
  * response was received. */
-HM_MUST_USE enum hm_status hm_control_ask(struct hm_control_client *client,
-                                          const struct hm_message *question, hm_ms timeout,
-                                          enum hm_message_kind want, struct hm_arena *arena,
-                                          struct hm_message *answer);
+HM_MUST_USE enum hm_status hm_control_request(struct hm_control_client *client,
+                                              const struct hm_message *question, hm_ms timeout,
+                                              enum hm_message_kind want, struct hm_arena *arena,
+                                              struct hm_message *answer);
 void hm_control_close(struct hm_control_client *client);

@@ -155,11 +155,12 @@ enum hm_status hm_control_receive(struct hm_control_client *client, hm_ms timeou
     return status == HM_OK && hm_reader_left(&in) > 0 ? HM_BAD_BYTES : status;
 }
 
-enum hm_status hm_control_ask(struct hm_control_client *client, const struct hm_message *question,
-                              hm_ms timeout, enum hm_message_kind want, struct hm_arena *arena,
-                              struct hm_message *answer)
+enum hm_status hm_control_request(struct hm_control_client *client,
+                                  const struct hm_message *request, hm_ms timeout,
+                                  enum hm_message_kind want, struct hm_arena *arena,
+                                  struct hm_message *answer)
 {
-    struct hm_message numbered = *question;
+    struct hm_message numbered = *request;
     numbered.answer.call = ++client->calls; /* the first field of every request */
     hm_ms deadline = timeout == HM_NEVER ? HM_NEVER : hm_now_ms() + timeout;
     enum hm_status status = hm_control_send(client, &numbered);

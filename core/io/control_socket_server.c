@@ -140,7 +140,7 @@ void hm_control_flush(struct hm_control_server *control)
 }
 
 /* Delivers all complete messages. Returns false after a framing error. */
-static bool take_messages(struct connection *connection)
+static bool deliver_messages(struct connection *connection)
 {
     struct hm_control_server *control = connection->control;
     struct hm_reader in = hm_reader_of(hm_buf_view(&connection->in));
@@ -184,7 +184,7 @@ static void on_ready(void *user, int events)
     connection->in.size = before + (got > 0 ? (size_t)got : 0);
     bool alive = got > 0 || (got < 0 && (why == EAGAIN || why == EINTR));
     if (got > 0 && !connection->doomed) {
-        alive = take_messages(connection) && !is_too_much(control, connection->in.size);
+        alive = deliver_messages(connection) && !is_too_much(control, connection->in.size);
     }
     if (!alive) {
         uint64_t number = connection->number;

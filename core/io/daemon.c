@@ -93,36 +93,36 @@ static uint64_t boot_least(void)
 
 /* ---- actions: the node's output ---- */
 
-static void do_act(struct hm_daemon *daemon, const struct hm_io_action *act)
+static void perform_action(struct hm_daemon *daemon, const struct hm_io_action *action)
 {
-    switch (act->kind) {
+    switch (action->kind) {
     case HM_IO_ACTION_SEND:
-        hm_transport_send_to(daemon->transport, &(struct hm_receiver){act->addr, act->to},
-                             act->stream, act->brief, act->bytes);
+        hm_transport_send_to(daemon->transport, &(struct hm_receiver){action->addr, action->to},
+                             action->stream, action->brief, action->bytes);
         break;
     case HM_IO_ACTION_HOLD:
-        hm_transport_hold(daemon->transport, &act->addr, act->hold);
+        hm_transport_hold(daemon->transport, &action->addr, action->hold);
         break;
     case HM_IO_ACTION_DISK:
-        hm_disk_submit(act->beside ? daemon->beside : daemon->disk, act->ops, act->op_count,
-                       act->number);
+        hm_disk_submit(action->beside ? daemon->beside : daemon->disk, action->ops,
+                       action->op_count, action->number);
         break;
-    case HM_IO_ACTION_ASK:
-        hm_transport_ask(daemon->transport, &act->addr, act->number, act->bytes);
+    case HM_IO_ACTION_CLUSTER_REQUEST:
+        hm_transport_request(daemon->transport, &action->addr, action->number, action->bytes);
         break;
     case HM_IO_ACTION_REPLY:
-        if (act->number & HM_NODE_OTHER_CLUSTER) {
-            hm_transport_answer(daemon->transport, act->number & ~HM_NODE_OTHER_CLUSTER,
-                                act->bytes);
+        if (action->number & HM_NODE_OTHER_CLUSTER) {
+            hm_transport_answer(daemon->transport, action->number & ~HM_NODE_OTHER_CLUSTER,
+                                action->bytes);
         } else if (daemon->control) {
-            hm_control_reply(daemon->control, act->number, act->bytes);
+            hm_control_reply(daemon->control, action->number, action->bytes);
         }
         break;
     case HM_IO_ACTION_LOG:
-        daemon->events.log(daemon->events.context, act->level, act->bytes);
+        daemon->events.log(daemon->events.context, action->level, action->bytes);
         break;
     case HM_IO_ACTION_CLUSTER:
-        hm_transport_set_cluster(daemon->transport, act->number);
+        hm_transport_set_cluster(daemon->transport, action->number);
         break;
     case HM_IO_ACTION_READY:
         daemon->ready = true;
@@ -134,18 +134,19 @@ static void do_act(struct hm_daemon *daemon, const struct hm_io_action *act)
         break;
     case HM_IO_ACTION_WAITING:
         if (daemon->events.waiting) {
-            daemon->events.waiting(daemon->events.context, act->bytes);
+            daemon->events.waiting(daemon->events.context, action->bytes);
         }
         break;
     case HM_IO_ACTION_ENROLLED:
-        hm_transport_enrolled(daemon->transport, act->number, act->status == HM_OK, act->bytes);
+        hm_transport_enrolled(daemon->transport, action->number, action->status == HM_OK,
+                              action->bytes);
         break;
     case HM_IO_ACTION_RESOLVE:
         hm_resolver_start(daemon->resolver);
         break;
     case HM_IO_ACTION_STOPPED:
         daemon->stopped = true;
-        daemon->events.stopped(daemon->events.context, act->status);
+        daemon->events.stopped(daemon->events.context, action->status);
         break;
     case HM_IO_ACTION_NONE:
         break;
@@ -153,12 +154,12 @@ static void do_act(struct hm_daemon *daemon, const struct hm_io_action *act)
 }
 
 /* Performs all pending actions of the node, and sets the timer to its next deadline. */
-static void settle_acts(struct hm_daemon *daemon)
+static void drain_actions(struct hm_daemon *daemon)
 {
-    struct hm_io_action act;
+    struct hm_io_action action;
     daemon->fed = false;
-    while (hm_node_output(daemon->node, &act)) {
-        do_act(daemon, &act);
+    while (hm_node_output(daemon->node, &action)) {
+        perform_action(daemon, &action);
     }
     if (daemon->control) {
         hm_control_flush(daemon->control);
@@ -195,14 +196,14 @@ static void look_at_memory(struct hm_daemon *daemon)
     daemon->memory_at = now_of(daemon);
 }
 
-static void tick(struct hm_daemon *daemon)
+static void run_timers(struct hm_daemon *daemon)
 {
     if (now_of(daemon) - daemon->memory_at >= MEMORY_MS) {
         look_at_memory(daemon);
     }
     hm_node_set_wall(daemon->node, now_of(daemon), hm_wall_ms());
     hm_node_tick(daemon->node, now_of(daemon));
-    settle_acts(daemon);
+    drain_actions(daemon);
 }
 
 static void on_idle(uv_idle_t *)
@@ -230,9 +231,9 @@ static void on_turn(uv_check_t *check)
     bool due = uv_is_active((uv_handle_t *)daemon->due);
     if (due) {
         uv_idle_stop(daemon->due);
-        tick(daemon);
+        run_timers(daemon);
     } else if (daemon->fed) {
-        settle_acts(daemon);
+        drain_actions(daemon);
     } else {
         return;
     }
@@ -270,7 +271,7 @@ static void on_received(void *context, const struct hm_addr *from, bool stream, 
     } else {
         hm_node_receive_unbound(daemon->node, now_of(daemon), from, cluster, payload);
     }
-    hm_node_took(daemon->node, from, (uv_hrtime() - began_ns) / 1000);
+    hm_node_charge_time(daemon->node, from, (uv_hrtime() - began_ns) / 1000);
     daemon->fed = true;
 }
 
@@ -299,13 +300,13 @@ static void on_stream_up(void *context, const struct hm_addr *addr)
 {
     struct hm_daemon *daemon = context;
     hm_node_stream_up(daemon->node, now_of(daemon), addr);
-    settle_acts(daemon);
+    drain_actions(daemon);
 }
 
 /* Logs why a stream failed before the node was ready, or for lack of file descriptors. The node
  * itself only observes timeouts. */
-static void tell_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr,
-                            enum hm_status why)
+static void report_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr,
+                              enum hm_status why)
 {
     hm_ms now = now_of(daemon);
     size_t count = HM_COUNT(daemon->unanswered);
@@ -336,10 +337,10 @@ static void on_stream_down(void *context, const struct hm_addr *addr, enum hm_st
 {
     struct hm_daemon *daemon = context;
     if (why == HM_BUSY || (!daemon->ready && why != HM_OK)) {
-        tell_unanswered(daemon, addr, why);
+        report_unanswered(daemon, addr, why);
     }
     hm_node_stream_down(daemon->node, now_of(daemon), addr, why);
-    settle_acts(daemon);
+    drain_actions(daemon);
 }
 
 static void on_stream_moves(void *context, const struct hm_addr *addr)
@@ -352,7 +353,7 @@ static void on_refused(void *context, const struct hm_addr *addr)
 {
     struct hm_daemon *daemon = context;
     hm_node_refused(daemon->node, now_of(daemon), addr);
-    settle_acts(daemon);
+    drain_actions(daemon);
 }
 
 static void on_disk_done(void *context, uint64_t number, enum hm_status status)
@@ -369,16 +370,16 @@ static void on_enroll(void *context, uint64_t number, const struct hm_message *r
     daemon->fed = true;
 }
 
-static bool expects(void *context, const struct hm_message *request)
+static bool expects_enrollment(void *context, const struct hm_message *request)
 {
     struct hm_daemon *daemon = context;
     return hm_node_expects(daemon->node, now_of(daemon), request);
 }
 
-static void on_cluster_asked(void *context, uint64_t number, struct hm_bytes question)
+static void on_cluster_request(void *context, uint64_t number, struct hm_bytes question)
 {
     struct hm_daemon *daemon = context;
-    hm_node_cluster_asked(daemon->node, now_of(daemon), number, question);
+    hm_node_cluster_request(daemon->node, now_of(daemon), number, question);
     daemon->fed = true;
 }
 
@@ -386,8 +387,8 @@ static void on_cluster_answered(void *context, uint64_t call, enum hm_status sta
                                 struct hm_bytes answer)
 {
     struct hm_daemon *daemon = context;
-    hm_node_cluster_answered(daemon->node, now_of(daemon), call, status, answer);
-    settle_acts(daemon);
+    hm_node_cluster_reply(daemon->node, now_of(daemon), call, status, answer);
+    drain_actions(daemon);
 }
 
 /* Returns true if the client may run privileged commands: it is root, or this process's user
@@ -413,7 +414,7 @@ static void on_control_closed(void *context, uint64_t connection)
 {
     struct hm_daemon *daemon = context;
     hm_node_control_closed(daemon->node, now_of(daemon), connection);
-    settle_acts(daemon);
+    drain_actions(daemon);
 }
 
 /* ---- addresses to join ---- */
@@ -433,7 +434,7 @@ static void on_resolved(void *context, const struct hm_addr *join, size_t count)
         size_t missing;
         const uint8_t *entries = hm_resolver_entries(daemon->resolver, &missing);
         hm_node_set_join(daemon->node, join, entries, count, missing);
-        settle_acts(daemon);
+        drain_actions(daemon);
     } else {
         log_line(daemon, HM_LOG_WARN, "msg=\"cannot resolve any join address\"");
     }
@@ -535,11 +536,11 @@ static void make_secret(void *context, struct hm_bytes name, uint8_t out[HM_KEY_
     hm_key_derive(&daemon->module_key, name, out);
 }
 
-static enum hm_status federate(void *context, const char *key_file, struct hm_buf *error)
+static enum hm_status load_federation_key(void *context, const char *key_file, struct hm_buf *error)
 {
     struct hm_daemon *daemon = context;
     struct hm_key key;
-    enum hm_status status = hm_keyfile_read(key_file, &key, error);
+    enum hm_status status = hm_key_file_read(key_file, &key, error);
     if (status == HM_OK && hm_key_id(&key) == daemon->key_id) {
         hm_buf_printf(error,
                       "%s contains the cluster key, which must not be shared with other clusters; "
@@ -568,7 +569,7 @@ static int take_socket(void *context, const char *name, size_t i)
     return hm_socket_handover_take(daemon->kept, name, i);
 }
 
-static const char *kept_name(void *context, size_t i)
+static const char *saved_socket_name(void *context, size_t i)
 {
     const struct hm_daemon *daemon = context;
     return hm_socket_handover_name(daemon->kept, i);
@@ -662,16 +663,25 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
                               struct hm_daemon **out, struct hm_buf *error)
 {
     struct hm_daemon *daemon = hm_alloc(1, sizeof *daemon);
-    const struct hm_transport_events events = {
-        daemon,         on_received,  on_stream_up,     on_stream_down,      on_refused,
-        on_enroll,      expects,      on_cluster_asked, on_cluster_answered, on_stream_moves,
-        judge_receiver, knows_sender, is_impostor};
+    const struct hm_transport_events events = {daemon,
+                                               on_received,
+                                               on_stream_up,
+                                               on_stream_down,
+                                               on_refused,
+                                               on_enroll,
+                                               expects_enrollment,
+                                               on_cluster_request,
+                                               on_cluster_answered,
+                                               on_stream_moves,
+                                               judge_receiver,
+                                               knows_sender,
+                                               is_impostor};
     *daemon = (struct hm_daemon){
         .loop = loop,
         .events = config->events,
         .io = {daemon, module_watch, module_rewatch, module_unwatch, keep_sockets, take_socket,
-               kept_name, drop_sockets, add_post, make_secret, hm_port_lookup_scan, config->data,
-               federate},
+               saved_socket_name, drop_sockets, add_post, make_secret, hm_port_lookup_scan,
+               config->data, load_federation_key},
         .kept = config->kept,
         .armed = HM_NEVER,
         .key_id = hm_key_id(config->key),
@@ -713,7 +723,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
     hm_socket_handover_end(daemon->kept);
     daemon->disk = hm_disk_new(loop, config->data, &daemon->disk_times, on_disk_done, daemon);
     daemon->beside = hm_disk_new(loop, config->data, NULL, on_disk_done, daemon);
-    settle_acts(daemon);
+    drain_actions(daemon);
     daemon->computed_us = hm_thread_cpu_us(); /* startup does not count as a stall */
     *out = daemon;
     return HM_OK;
@@ -722,7 +732,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
 void hm_daemon_stop(struct hm_daemon *daemon)
 {
     hm_node_stop(daemon->node, now_of(daemon));
-    settle_acts(daemon);
+    drain_actions(daemon);
     hm_transport_flush(daemon->transport); /* the loop may not run again */
 }
 
@@ -736,7 +746,7 @@ void hm_daemon_reload(struct hm_daemon *daemon, const struct hm_conf_node *const
     open_resolver(daemon, join, join_count);
     hm_node_set_join(daemon->node, addresses, entries, known, 0);
     hm_node_reload(daemon->node, now_of(daemon), sections, root);
-    settle_acts(daemon);
+    drain_actions(daemon);
     hm_timer_set(daemon->settled, RELOADED_MS);
 }
 

@@ -38,8 +38,8 @@ static void count_frame(struct hm_transport_counters *counters, enum hm_status s
     }
 }
 
-static enum hm_status take_shared_frame(struct hm_transport *transport, const struct hm_addr *from,
-                                        struct hm_bytes frame)
+static enum hm_status handle_shared_frame(struct hm_transport *transport,
+                                          const struct hm_addr *from, struct hm_bytes frame)
 {
     uint64_t cluster;
     enum hm_status status = hm_open_shared(&transport->key, frame, &cluster, &transport->plain);
@@ -50,8 +50,8 @@ static enum hm_status take_shared_frame(struct hm_transport *transport, const st
     return status;
 }
 
-static enum hm_status answer_question(struct hm_transport *transport, const struct hm_addr *from,
-                                      const struct hm_peer_frame *question)
+static enum hm_status answer_hello(struct hm_transport *transport, const struct hm_addr *from,
+                                   const struct hm_peer_frame *question)
 {
     enum hm_status status =
         hm_peer_seal_answer(&transport->peers, transport->cluster, question, &transport->frames);
@@ -62,20 +62,20 @@ static enum hm_status answer_question(struct hm_transport *transport, const stru
     return status;
 }
 
-static enum hm_status take_peer_frame(struct hm_transport *transport, const struct hm_addr *from,
-                                      struct hm_bytes frame)
+static enum hm_status handle_peer_frame(struct hm_transport *transport, const struct hm_addr *from,
+                                        struct hm_bytes frame)
 {
     struct hm_peer_frame opened;
     enum hm_status status = hm_peer_open(&transport->peers, frame, &opened, &transport->plain);
     if (status != HM_OK) {
         return status;
     }
-    if (opened.kind == HM_PEER_QUESTION) {
-        return answer_question(transport, from, &opened);
+    if (opened.kind == HM_PEER_HELLO_OR_FULL) {
+        return answer_hello(transport, from, &opened);
     }
     hm_out_received(transport, from);
     if (opened.kind == HM_PEER_ANSWER) {
-        hm_routes_take_answer(transport, from, &opened);
+        hm_routes_handle_answer(transport, from, &opened);
     } else {
         hm_routes_note_payload(transport, from, opened.session);
         transport->events.received(transport->events.context, from, false, opened.cluster,
@@ -84,17 +84,17 @@ static enum hm_status take_peer_frame(struct hm_transport *transport, const stru
     return HM_OK;
 }
 
-static void take_frame(struct hm_transport *transport, const struct hm_addr *from,
-                       struct hm_bytes frame)
+static void handle_frame(struct hm_transport *transport, const struct hm_addr *from,
+                         struct hm_bytes frame)
 {
     hm_buf_clear(&transport->plain);
     transport->counters.bytes_in += frame.size;
-    if (hm_enroll_is_question(frame)) {
-        hm_enrollment_take(transport, from, frame);
+    if (hm_enroll_is_request(frame)) {
+        hm_enrollment_handle_frame(transport, from, frame);
     } else if (!transport->own || (frame.size > 0 && frame.data[0] == HM_FRAME_SHARED)) {
-        count_frame(&transport->counters, take_shared_frame(transport, from, frame));
+        count_frame(&transport->counters, handle_shared_frame(transport, from, frame));
     } else {
-        count_frame(&transport->counters, take_peer_frame(transport, from, frame));
+        count_frame(&transport->counters, handle_peer_frame(transport, from, frame));
     }
 }
 
@@ -120,7 +120,7 @@ static int receive_batch(struct hm_transport *transport)
         if (headers[i].msg_hdr.msg_flags & MSG_TRUNC) {
             transport->counters.malformed++;
         } else {
-            take_frame(transport, &from, (struct hm_bytes){inbox[i], headers[i].msg_len});
+            handle_frame(transport, &from, (struct hm_bytes){inbox[i], headers[i].msg_len});
         }
     }
     return count;
@@ -162,7 +162,8 @@ static void drain_errors(struct hm_transport *transport)
         }
         if (is_refusal(&header)) {
             struct hm_addr addr = hm_socket_addr(&about);
-            hm_refusals_take(transport, &addr, (struct hm_bytes){quoted, (size_t)size});
+            hm_port_unreachable_handle_icmp(transport, &addr,
+                                            (struct hm_bytes){quoted, (size_t)size});
         }
     }
 }
@@ -227,8 +228,8 @@ void hm_datagrams_flush(struct hm_transport *transport)
         headers[i].msg_hdr.msg_name = &datagram->to;
         headers[i].msg_hdr.msg_namelen = datagram->to_size;
         struct hm_addr to = hm_socket_addr(&datagram->to);
-        hm_refusals_note_sent(transport, &to,
-                              (struct hm_bytes){parts[i].iov_base, parts[i].iov_len});
+        hm_port_unreachable_note_sent(transport, &to,
+                                      (struct hm_bytes){parts[i].iov_base, parts[i].iov_len});
     }
     while (sent < count) {
         int done = sendmmsg(transport->sockets.udp, headers + sent, count - sent, MSG_DONTWAIT);

@@ -46,7 +46,7 @@ struct hm_disk {
     void (*done)(void *context, uint64_t number, enum hm_status status);
     void *context;
     bool memory;
-    uint64_t failures_told;
+    uint64_t failures_logged;
     struct hm_disk_times *times;
     uint64_t latest[LATEST]; /* times of syncs in microseconds; 0: none yet */
     uint64_t sorted[LATEST]; /* the same durations, sorted */
@@ -77,7 +77,7 @@ static void push_batch(struct queue *queue, struct batch *batch)
     queue->end = &batch->next;
 }
 
-static struct batch *pop(struct queue *queue)
+static struct batch *pop_batch(struct queue *queue)
 {
     struct batch *batch = queue->first;
     if (batch != NULL) {
@@ -102,7 +102,7 @@ static enum hm_status status_of(int error)
     }
 }
 
-static enum hm_status failed(void)
+static enum hm_status record_failure(void)
 {
     return status_of(errno);
 }
@@ -146,7 +146,7 @@ static enum hm_status write_at(int fd, const uint8_t *data, size_t size, uint64_
             continue;
         }
         if (done <= 0) {
-            return done < 0 ? failed() : HM_IO;
+            return done < 0 ? record_failure() : HM_IO;
         }
         data += done;
         size -= (size_t)done;
@@ -157,18 +157,18 @@ static enum hm_status write_at(int fd, const uint8_t *data, size_t size, uint64_
 
 /* Creates a file of zeros. Written zeros and not only reserved space: later writes then change no
  * metadata, so that fdatasync only waits for data. */
-static enum hm_status allocate(struct hm_disk *disk, const struct hm_disk_op *op)
+static enum hm_status allocate_file(struct hm_disk *disk, const struct hm_disk_op *op)
 {
     static uint8_t zeros[ZERO_BYTES]; /* not const: zeros in .bss take no space in the program
                                          file */
     int fd = openat(disk->directory, op->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return failed();
+        return record_failure();
     }
     hm_disk_give_file(disk->directory, fd);
     enum hm_status status = HM_OK;
     if (op->size > 0 && fallocate(fd, 0, 0, (off_t)op->size) != 0 && errno != EOPNOTSUPP) {
-        status = failed();
+        status = record_failure();
     }
     for (uint64_t at = 0; status == HM_OK && at < op->size;) {
         size_t size = op->size - at < ZERO_BYTES ? (size_t)(op->size - at) : ZERO_BYTES;
@@ -180,7 +180,7 @@ static enum hm_status allocate(struct hm_disk *disk, const struct hm_disk_op *op
         at += size;
     }
     if (status == HM_OK && (fsync(fd) != 0 || fsync(disk->directory) != 0)) {
-        status = failed();
+        status = record_failure();
     }
     close(fd);
     if (status != HM_OK) {
@@ -209,8 +209,8 @@ static int open_temporary(const struct hm_disk *disk, const char *name)
 
 /* Exchanges a small file with its predecessor, which becomes the temporary file of the next
  * replacement. Larger files are replaced. */
-static bool put_in_place(const struct hm_disk *disk, const char *temporary,
-                         const struct hm_disk_op *op)
+static bool exchange_file(const struct hm_disk *disk, const char *temporary,
+                          const struct hm_disk_op *op)
 {
     bool exchanged =
         op->bytes.size <= HM_DISK_SPARE_BYTES_MAX &&
@@ -219,27 +219,27 @@ static bool put_in_place(const struct hm_disk *disk, const char *temporary,
            fsync(disk->directory) == 0;
 }
 
-static enum hm_status replace(struct hm_disk *disk, const struct hm_disk_op *op)
+static enum hm_status replace_file(struct hm_disk *disk, const struct hm_disk_op *op)
 {
     char temporary[PATH_BYTES];
     snprintf(temporary, sizeof temporary, "%s" HM_DISK_SPARE_SUFFIX, op->file);
     close_if(disk, op->file);
     int fd = open_temporary(disk, temporary);
     if (fd < 0) {
-        return failed();
+        return record_failure();
     }
     enum hm_status status = write_at(fd, op->bytes.data, op->bytes.size, 0);
     if (status == HM_OK && (ftruncate(fd, (off_t)op->bytes.size) != 0 || fsync(fd) != 0)) {
-        status = failed();
+        status = record_failure();
     }
     if (status == HM_OK) {
         hm_disk_give_file(disk->directory, fd); /* only now: the old content may have been root's */
     }
     if (close(fd) != 0 && status == HM_OK) {
-        status = failed();
+        status = record_failure();
     }
-    if (status == HM_OK && !put_in_place(disk, temporary, op)) {
-        status = failed();
+    if (status == HM_OK && !exchange_file(disk, temporary, op)) {
+        status = record_failure();
     }
     if (status != HM_OK && op->bytes.size > HM_DISK_SPARE_BYTES_MAX) {
         unlinkat(disk->directory, temporary, 0);
@@ -253,7 +253,7 @@ static enum hm_status rename_file(struct hm_disk *disk, const struct hm_disk_op 
     close_if(disk, op->to);
     if (renameat(disk->directory, op->file, disk->directory, op->to) != 0 ||
         fsync(disk->directory) != 0) {
-        return failed();
+        return record_failure();
     }
     return HM_OK;
 }
@@ -263,7 +263,7 @@ static enum hm_status sync_file(struct hm_disk *disk, const struct hm_disk_op *o
     int fd = open_file(disk, op->file);
     uint64_t start = uv_hrtime();
     if (fd < 0 || fdatasync(fd) != 0) {
-        return failed();
+        return record_failure();
     }
     uint64_t took = uv_hrtime() - start;
     *ns = hm_max(took, *ns);
@@ -275,22 +275,22 @@ static enum hm_status do_op(struct hm_disk *disk, const struct hm_disk_op *op, u
     int fd;
     switch (op->kind) {
     case HM_DISK_ALLOCATE:
-        return allocate(disk, op);
+        return allocate_file(disk, op);
     case HM_DISK_WRITE:
         fd = open_file(disk, op->file);
-        return fd < 0 ? failed() : write_at(fd, op->bytes.data, op->bytes.size, op->offset);
+        return fd < 0 ? record_failure() : write_at(fd, op->bytes.data, op->bytes.size, op->offset);
     case HM_DISK_SYNC:
         return sync_file(disk, op, sync_ns);
     case HM_DISK_REPLACE:
-        return replace(disk, op);
+        return replace_file(disk, op);
     case HM_DISK_RENAME:
         return rename_file(disk, op);
     case HM_DISK_REMOVE:
         close_if(disk, op->file);
         if (unlinkat(disk->directory, op->file, 0) != 0) {
-            return errno == ENOENT ? HM_OK : failed();
+            return errno == ENOENT ? HM_OK : record_failure();
         }
-        return fsync(disk->directory) != 0 ? failed() : HM_OK;
+        return fsync(disk->directory) != 0 ? record_failure() : HM_OK;
     }
     HM_ASSERT(op->kind <= HM_DISK_REMOVE);
     return HM_IO;
@@ -368,7 +368,7 @@ enum hm_status hm_disk_do(const char *directory, const struct hm_disk_op *ops, s
     struct hm_disk disk = {.directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
     struct batch batch = {.count = count, .ops = ops};
     if (disk.directory < 0) {
-        return failed();
+        return record_failure();
     }
     do_batch(&disk, &batch);
     close_file(&disk);
@@ -381,7 +381,7 @@ static void *run_thread(void *argument)
     struct hm_disk *disk = argument;
     uv_mutex_lock(&disk->mutex);
     for (;;) {
-        struct batch *batch = pop(&disk->todo);
+        struct batch *batch = pop_batch(&disk->todo);
         uint64_t used = disk->reserve_used;
         if (batch == NULL && disk->stop) {
             break;
@@ -459,7 +459,7 @@ static void on_wake(uv_async_t *wake)
     struct hm_disk *disk = wake->data;
     for (;;) {
         uv_mutex_lock(&disk->mutex);
-        struct batch *batch = pop(&disk->finished);
+        struct batch *batch = pop_batch(&disk->finished);
         if (disk->times) {
             disk->times->reserve_used = disk->reserve_used;
         }
@@ -467,7 +467,7 @@ static void on_wake(uv_async_t *wake)
         if (batch == NULL) {
             return;
         }
-        disk->failures_told += batch->status != HM_OK;
+        disk->failures_logged += batch->status != HM_OK;
         note_time(disk, batch->sync_ns);
         disk->done(disk->context, batch->number, batch->status);
         hm_free(batch);
@@ -528,7 +528,7 @@ void hm_disk_submit(struct hm_disk *disk, const struct hm_disk_op *ops, size_t c
 {
     struct batch *batch = copy_batch(ops, disk->memory ? 0 : count);
     batch->number = number;
-    batch->failures = disk->failures_told;
+    batch->failures = disk->failures_logged;
     uv_mutex_lock(&disk->mutex);
     push_batch(disk->memory ? &disk->finished : &disk->todo, batch);
     uv_mutex_unlock(&disk->mutex);
@@ -553,7 +553,7 @@ void hm_disk_free(struct hm_disk *disk)
     if (disk->started) {
         uv_thread_join(&disk->thread);
     }
-    for (struct batch *batch; (batch = pop(&disk->finished)) != NULL;) {
+    for (struct batch *batch; (batch = pop_batch(&disk->finished)) != NULL;) {
         hm_free(batch);
     }
     close_file(disk);

@@ -23,7 +23,8 @@
 #define OWN_BYTES_MAX (64 << 20)
 #define ANOTHER       "use a different data directory (`data_dir`, or `state` in nginx)"
 
-static enum hm_status explain(struct hm_buf *error, const char *what, const char *path, int why)
+static enum hm_status explain_error(struct hm_buf *error, const char *what, const char *path,
+                                    int why)
 {
     hm_buf_printf(error, "cannot %s %s: %s; ", what, path, strerror(why));
     if (why == EACCES || why == EPERM) {
@@ -47,8 +48,9 @@ enum hm_status hm_disk_make(const char *directory, struct hm_buf *error)
     enum hm_status status = HM_OK;
     struct stat about;
     if (stat(directory, &about) == 0) {
-        return S_ISDIR(about.st_mode) ? HM_OK
-                                      : explain(error, "use the directory", directory, ENOTDIR);
+        return S_ISDIR(about.st_mode)
+                   ? HM_OK
+                   : explain_error(error, "use the directory", directory, ENOTDIR);
     }
     for (size_t i = 1; status == HM_OK && i <= strlen(directory); i++) {
         if (directory[i] != '/' && directory[i] != 0) {
@@ -57,7 +59,7 @@ enum hm_status hm_disk_make(const char *directory, struct hm_buf *error)
         hm_buf_clear(&path);
         hm_buf_append(&path, directory, i);
         if (mkdir(hm_buf_text(&path), directory[i] ? 0755 : 0700) != 0 && errno != EEXIST) {
-            status = explain(error, "create the directory", hm_buf_text(&path), errno);
+            status = explain_error(error, "create the directory", hm_buf_text(&path), errno);
         }
     }
     return status;
@@ -173,7 +175,7 @@ enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct 
         given = !inside || change_owner(at, entry->d_name, own.st_uid, uid, gid);
     }
     given = given && change_owner(at, ".", own.st_uid, uid, gid);
-    status = given ? HM_OK : explain(error, "change the owner of", directory, errno);
+    status = given ? HM_OK : explain_error(error, "change the owner of", directory, errno);
     if (listing) {
         closedir(listing);
     } else {
@@ -217,13 +219,13 @@ enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *err
     }
     int at = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (at < 0) {
-        return explain(error, "open the data directory", directory, errno);
+        return explain_error(error, "open the data directory", directory, errno);
     }
     int fd = open_lock(at);
     int why = errno;
     if (fd < 0) {
         close(at);
-        return explain(error, "write to the data directory", directory, why);
+        return explain_error(error, "write to the data directory", directory, why);
     }
     char text[32] = {0};
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
@@ -296,7 +298,7 @@ static enum hm_status read_source(void *context, const char *file, uint8_t *into
     }
     int why = errno;
     hm_buf_printf(error, "in %s: ", source->path);
-    return explain(error, "read", file, why);
+    return explain_error(error, "read", file, why);
 }
 
 static struct source *open_source(int directory, const char *path)
@@ -346,7 +348,7 @@ static bool is_foreign(const char *name, off_t size)
 
 /* Reads a small file. Segments of the journal are read on demand, since they are large and not all
  * of them are needed. */
-static enum hm_status take_file(DIR *listing, const char *directory, size_t size,
+static enum hm_status load_file(DIR *listing, const char *directory, size_t size,
                                 struct source **source, struct hm_disk_file *file,
                                 struct hm_buf *error)
 {
@@ -361,7 +363,7 @@ static enum hm_status take_file(DIR *listing, const char *directory, size_t size
     if (!read_file(dirfd(listing), file->name, into, size)) {
         int why = errno;
         hm_buf_printf(error, "in %s: ", directory);
-        return explain(error, "read", file->name, why);
+        return explain_error(error, "read", file->name, why);
     }
     return HM_OK;
 }
@@ -376,7 +378,7 @@ enum hm_status hm_disk_load(const char *directory, struct hm_disk_file **files, 
     /* fsync of the directory first: a process that was killed may have renamed files without
      * syncing. */
     if (listing == NULL || fsync(dirfd(listing)) != 0) {
-        return explain(error, "read the data directory", directory, errno);
+        return explain_error(error, "read the data directory", directory, errno);
     }
     enum hm_status status = HM_OK;
     while (status == HM_OK) {
@@ -388,7 +390,7 @@ enum hm_status hm_disk_load(const char *directory, struct hm_disk_file **files, 
             break;
         }
         if (!entry || fstatat(dirfd(listing), name, &about, AT_SYMLINK_NOFOLLOW) != 0) {
-            status = errno == ENOENT ? HM_OK : explain(error, "list", directory, errno);
+            status = errno == ENOENT ? HM_OK : explain_error(error, "list", directory, errno);
             continue;
         }
         if (!S_ISREG(about.st_mode) || strcmp(name, HM_DISK_LOCK_FILE) == 0 ||
@@ -407,7 +409,7 @@ enum hm_status hm_disk_load(const char *directory, struct hm_disk_file **files, 
         struct hm_disk_file *file = &HM_APPEND(found, found_count);
         memset(file, 0, sizeof *file);
         memcpy(file->name, name, strlen(name));
-        status = take_file(listing, directory, (size_t)about.st_size, &source, file, error);
+        status = load_file(listing, directory, (size_t)about.st_size, &source, file, error);
     }
     if (status != HM_OK) {
         hm_disk_files_free(found, found_count);
@@ -442,7 +444,7 @@ static bool is_control_data(const char *name)
            strcmp(name, HM_NODE_FENCED_FILE) == 0;
 }
 
-static int make_aside(int from, char name[32])
+static int make_quarantine_directory(int from, char name[32])
 {
     for (unsigned number = 1; number < 10000; number++) {
         snprintf(name, 32, "quarantine-%u", number);
@@ -483,9 +485,9 @@ enum hm_status hm_disk_quarantine(const char *directory, struct hm_buf *where, s
     char name[32] = "";
     enum hm_status status = HM_OK;
     HM_AUTO_CLOSE int from = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int to = from >= 0 ? make_aside(from, name) : -1;
+    int to = from >= 0 ? make_quarantine_directory(from, name) : -1;
     if (to < 0) {
-        status = explain(error, "create a directory in", directory, errno);
+        status = explain_error(error, "create a directory in", directory, errno);
     } else {
         struct stat above;
         if (geteuid() == 0 && fstat(from, &above) == 0) {
@@ -496,7 +498,7 @@ enum hm_status hm_disk_quarantine(const char *directory, struct hm_buf *where, s
             unlinkat(from, HM_NODE_REJOIN_FILE, 0);
         }
         if (!move_all(from, to)) {
-            status = explain(error, "quarantine the control data in", directory, errno);
+            status = explain_error(error, "quarantine the control data in", directory, errno);
         }
         hm_buf_printf(where, "%s/%s", directory, name);
         close(to);

@@ -11,8 +11,8 @@
 #include <sodium.h>
 #include <string.h>
 
-#define SEATS_MAX 64
-#define KEPT_MS   30000u
+#define SEATS_MAX    64
+#define RETENTION_MS 30000u
 /* Rate and burst of signature checks: for acceptable requests, and per source for all others. */
 #define CHECKS_A_SECOND 50u
 #define CHECKS_AT_ONCE  100u
@@ -21,15 +21,15 @@
 #define TRIES           4
 
 static struct hm_enroll_seat *find_seat(struct hm_enrollment *enrollment,
-                                        const struct hm_enroll_question *question)
+                                        const struct hm_enroll_request *request)
 {
     return HM_FIND(enrollment->seats, enrollment->count, seat,
-                   memcmp(&seat->question, question, sizeof *question) == 0);
+                   memcmp(&seat->question, request, sizeof *request) == 0);
 }
 
 /* Returns a free entry, or reuses the oldest answered or expired entry. Returns NULL if all
  * requests are still in progress. */
-static struct hm_enroll_seat *take_seat(struct hm_enrollment *enrollment, hm_ms now)
+static struct hm_enroll_seat *allocate_entry(struct hm_enrollment *enrollment, hm_ms now)
 {
     struct hm_enroll_seat *oldest = NULL;
     if (enrollment->seats == NULL) {
@@ -39,8 +39,8 @@ static struct hm_enroll_seat *take_seat(struct hm_enrollment *enrollment, hm_ms 
         return &enrollment->seats[enrollment->count++];
     }
     HM_EACH(enrollment->seats, enrollment->count, seat) {
-        bool over = seat->answer.size > 0 || now >= seat->asked_at + KEPT_MS;
-        if (over && (!oldest || seat->asked_at < oldest->asked_at)) {
+        bool over = seat->answer.size > 0 || now >= seat->requested_at + RETENTION_MS;
+        if (over && (!oldest || seat->requested_at < oldest->requested_at)) {
             oldest = seat;
         }
     }
@@ -50,8 +50,8 @@ static struct hm_enroll_seat *take_seat(struct hm_enrollment *enrollment, hm_ms 
     return oldest;
 }
 
-static bool take_credit(struct hm_enroll_credits *credits, hm_ms now, unsigned a_second,
-                        unsigned at_once)
+static bool consume_credit(struct hm_enroll_credits *credits, hm_ms now, unsigned a_second,
+                           unsigned at_once)
 {
     uint64_t more = (now - credits->since) * a_second / 1000;
     if (more > 0) {
@@ -75,12 +75,12 @@ static bool may_check(struct hm_transport *transport, const struct hm_message *r
     const struct hm_transport_events *events = &transport->events;
     const struct hm_addr *from = &request->request_enroll.addr;
     if (events->expects && events->expects(events->context, request)) {
-        return take_credit(&enrollment->expected, now, CHECKS_A_SECOND, CHECKS_AT_ONCE);
+        return consume_credit(&enrollment->expected, now, CHECKS_A_SECOND, CHECKS_AT_ONCE);
     }
     /* An IPv6 sender typically controls a whole /64. */
     struct hm_bytes network = {from->ip, from->family == 6 ? 8 : 4};
     size_t source = hm_hash(enrollment->seed, network) % HM_ENROLL_SOURCES;
-    return take_credit(&enrollment->others[source], now, OTHERS_A_SECOND, OTHERS_AT_ONCE);
+    return consume_credit(&enrollment->others[source], now, OTHERS_A_SECOND, OTHERS_AT_ONCE);
 }
 
 static void send_answer(struct hm_transport *transport, const struct hm_enroll_seat *seat)
@@ -112,19 +112,19 @@ static void handle_request(struct hm_transport *transport, const struct hm_addr 
                            struct hm_bytes frame)
 {
     struct hm_enrollment *enrollment = &transport->enrollment;
-    struct hm_enroll_question question;
+    struct hm_enroll_request query;
     struct hm_bytes body;
     HM_LOCAL(hm_arena, arena);
     const struct hm_message shown = HM_MSG(request_shown_token, frame, *from);
     struct hm_message request = shown;
     hm_ms now = hm_transport_now(transport);
-    enum hm_status status = hm_enroll_read(enrollment->key_hash, frame, &question, &body);
+    enum hm_status status = hm_enroll_read(enrollment->key_hash, frame, &query, &body);
     if (status != HM_OK || transport->events.enroll == NULL) {
         transport->counters.unsealed += status == HM_UNSEALED;
         transport->counters.malformed += status != HM_UNSEALED;
         return;
     }
-    struct hm_enroll_seat *seat = find_seat(enrollment, &question);
+    struct hm_enroll_seat *seat = find_seat(enrollment, &query);
     if (seat) {
         seat->from = *from;
         if (seat->answer.size > 0) {
@@ -138,18 +138,18 @@ static void handle_request(struct hm_transport *transport, const struct hm_addr 
         transport->counters.dropped++;
     } else if (!is_signed(frame, &request)) {
         transport->counters.unsealed++;
-    } else if ((seat = take_seat(enrollment, now)) != NULL) {
+    } else if ((seat = allocate_entry(enrollment, now)) != NULL) {
         *seat = (struct hm_enroll_seat){.number = ++enrollment->last_number,
-                                        .question = question,
+                                        .question = query,
                                         .from = *from,
-                                        .asked_at = now};
+                                        .requested_at = now};
         transport->counters.frames_in++;
         transport->events.enroll(transport->events.context, seat->number, &shown);
     }
 }
 
-void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *from,
-                        struct hm_bytes datagram)
+void hm_enrollment_handle_frame(struct hm_transport *transport, const struct hm_addr *from,
+                                struct hm_bytes datagram)
 {
     uint8_t frame[HM_ENROLL_FRAME_BYTES];
     if (datagram.size != sizeof frame) {

@@ -64,7 +64,7 @@ static void try_target(struct target *target)
 
 static void try_targets(struct hm_join_routes *routes)
 {
-    struct hm_own_peer peers[HM_RESOLVER_ADDRS_MAX];
+    struct hm_join_route peers[HM_RESOLVER_ADDRS_MAX];
     size_t count = hm_join_routes_list(routes, peers);
     const struct hm_addr *first = NULL;
     bool several = false;
@@ -142,11 +142,12 @@ void hm_join_routes_look(struct hm_join_routes *routes)
     hm_resolver_start(routes->resolver);
 }
 
-size_t hm_join_routes_list(const struct hm_join_routes *routes, struct hm_own_peer *out)
+size_t hm_join_routes_list(const struct hm_join_routes *routes, struct hm_join_route *out)
 {
     for (size_t i = 0; i < routes->count; i++) {
         const struct target *target = &routes->targets[i];
-        out[i] = (struct hm_own_peer){.addr = target->addr, .own = hm_route_is_own(&target->addr)};
+        out[i] =
+            (struct hm_join_route){.addr = target->addr, .own = hm_route_is_own(&target->addr)};
         out[i].answered = hm_route_source(&target->addr, &out[i].source) &&
                           hm_addr_same_ip(&out[i].source, &target->answered_at);
     }

@@ -16,7 +16,7 @@ struct hm_join_routes *hm_join_routes_new(uv_loop_t *loop, const char *const *jo
  * also tests each target with a TCP connection that sends no data. */
 void hm_join_routes_look(struct hm_join_routes *routes);
 /* Lists the current routes, at most HM_RESOLVER_ADDRS_MAX, and returns their number. */
-size_t hm_join_routes_list(const struct hm_join_routes *routes, struct hm_own_peer *out);
+size_t hm_join_routes_list(const struct hm_join_routes *routes, struct hm_join_route *out);
 /* Returns true until the first name lookup has finished. */
 bool hm_join_routes_pending(const struct hm_join_routes *routes);
 /* Returns true if `join` is not empty and has only loopback addresses, as in a test cluster. */

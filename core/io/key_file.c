@@ -59,7 +59,8 @@ static enum hm_status check_mode(const char *path, const struct stat *about, str
 }
 
 /* Appends why the file cannot be opened or created, and what to do. */
-static enum hm_status explain(struct hm_buf *error, const char *what, const char *path, int why)
+static enum hm_status explain_error(struct hm_buf *error, const char *what, const char *path,
+                                    int why)
 {
     hm_buf_printf(error, "cannot %s the key file %s: %s", what, path, strerror(why));
     if (why == EACCES || why == EPERM) {
@@ -90,7 +91,7 @@ static enum hm_status read_private_file(const char *path, uint8_t text[HM_KEY_FI
     struct stat about;
     HM_AUTO_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 || fstat(fd, &about) != 0) {
-        return explain(error, "read", path, errno);
+        return explain_error(error, "read", path, errno);
     }
     enum hm_status status = check_mode(path, &about, error);
     if (status != HM_OK) {
@@ -98,13 +99,13 @@ static enum hm_status read_private_file(const char *path, uint8_t text[HM_KEY_FI
     }
     ssize_t count = read(fd, text, HM_KEY_FILE_BYTES_MAX);
     if (count < 0) {
-        return explain(error, "read", path, errno);
+        return explain_error(error, "read", path, errno);
     }
     *size = (size_t)count;
     return HM_OK;
 }
 
-enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_buf *error)
+enum hm_status hm_key_file_read(const char *path, struct hm_key *out, struct hm_buf *error)
 {
     uint8_t text[HM_KEY_FILE_BYTES_MAX];
     size_t size = 0;
@@ -137,7 +138,8 @@ void hm_key_generate_random(struct hm_key *out)
     hm_wipe(random, sizeof random);
 }
 
-enum hm_status hm_keyfile_read_root(const char *path, struct hm_root_key *out, struct hm_buf *error)
+enum hm_status hm_key_file_read_root(const char *path, struct hm_root_key *out,
+                                     struct hm_buf *error)
 {
     uint8_t text[HM_KEY_FILE_BYTES_MAX];
     size_t size = 0;
@@ -166,28 +168,28 @@ void hm_key_generate_cluster(struct hm_key *key, struct hm_root_key *root)
     memcpy(key->root, root->public_key, sizeof key->root);
 }
 
-enum hm_status hm_keyfile_create(const char *path, const char *text, struct hm_buf *error)
+enum hm_status hm_key_file_create(const char *path, const char *text, struct hm_buf *error)
 {
     HM_AUTO_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return explain(error, "create", path, errno);
+        return explain_error(error, "create", path, errno);
     }
     ssize_t size = (ssize_t)strlen(text);
     if (write(fd, text, (size_t)size) != size || fsync(fd) != 0) {
-        (void)explain(error, "write", path, errno);
+        (void)explain_error(error, "write", path, errno);
         unlink(path);
         return HM_IO;
     }
     return HM_OK;
 }
 
-enum hm_status hm_keyfile_generate(const char *path, struct hm_key *out, struct hm_buf *error)
+enum hm_status hm_key_file_generate(const char *path, struct hm_key *out, struct hm_buf *error)
 {
     struct hm_key key;
     char text[HM_KEY_TEXT_BYTES];
     hm_key_generate_random(&key);
     hm_key_format(&key, text);
-    enum hm_status status = hm_keyfile_create(path, text, error);
+    enum hm_status status = hm_key_file_create(path, text, error);
     if (status == HM_OK) {
         *out = key;
     }

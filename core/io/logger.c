@@ -57,7 +57,7 @@ static void put_priority(const struct hm_log *log, enum hm_log_level level, stru
 }
 
 /* Logs the number of lost lines. Returns false if that write would block too. */
-static bool tell_lost(struct hm_log *log, const char *time)
+static bool report_lost(struct hm_log *log, const char *time)
 {
     HM_LOCAL(hm_buf, line);
     put_priority(log, HM_LOG_WARN, &line);
@@ -78,7 +78,7 @@ static void put_last(struct hm_log *log, uint64_t now, uint64_t repeated)
         hm_buf_printf(&line, " repeated=%" PRIu64, repeated);
     }
     hm_put_u8(&line, '\n');
-    if (log->lost > 0 && tell_lost(log, time)) {
+    if (log->lost > 0 && report_lost(log, time)) {
         log->lost = 0;
     }
     if (log->lost > 0 || !log->write(log->context, hm_buf_view(&line))) {

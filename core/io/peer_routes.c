@@ -11,7 +11,7 @@
 #include <sodium.h>
 
 #define KEPT_BYTES    4096u /* of payloads that the peer may not have accepted */
-#define KEPT_MS       1000u
+#define RETENTION_MS  1000u
 #define ID_ROUTES_MAX 4u /* addresses of one node id: after a move, behind NAT, of clones */
 
 enum route_state {
@@ -143,7 +143,7 @@ static struct hm_peer_route *find_or_add_route(struct hm_transport *transport,
 /* Retains a payload for retransmission until a frame from the peer confirms the route. */
 static void keep_payload(struct hm_peer_route *route, hm_ms now, struct hm_bytes payload)
 {
-    if (route->kept.size == 0 || now >= route->kept_since + KEPT_MS ||
+    if (route->kept.size == 0 || now >= route->kept_since + RETENTION_MS ||
         route->kept.size + payload.size > KEPT_BYTES) {
         hm_buf_clear(&route->kept);
         route->kept_since = now;
@@ -194,34 +194,34 @@ void hm_routes_note_payload(struct hm_transport *transport, const struct hm_addr
 
 /* Returns the route that is waiting for this answer, or NULL. A machine with several addresses
  * may answer from a different address than the route's. */
-static struct hm_peer_route *find_asking_route(const struct hm_transport *transport,
-                                               const struct hm_addr *from,
-                                               const struct hm_peer_frame *answer)
+static struct hm_peer_route *find_waiting_route(const struct hm_transport *transport,
+                                                const struct hm_addr *from,
+                                                const struct hm_peer_frame *answer)
 {
     const struct hm_endpoint *peer = &answer->session->peer;
     struct hm_peer_route *found = NULL;
     size_t cursor = 0;
     for (struct hm_peer_route *route; (route = next_route(transport, &peer->id, &cursor));) {
-        bool is_asking =
+        bool is_waiting =
             route->kept.size > 0 && route->salt == answer->named_salt && route->salt != peer->salt;
-        if (is_asking && (!found || hm_addr_equal(&route->addr, from))) {
+        if (is_waiting && (!found || hm_addr_equal(&route->addr, from))) {
             found = route;
         }
     }
     return found;
 }
 
-void hm_routes_take_answer(struct hm_transport *transport, const struct hm_addr *from,
-                           const struct hm_peer_frame *answer)
+void hm_routes_handle_answer(struct hm_transport *transport, const struct hm_addr *from,
+                             const struct hm_peer_frame *answer)
 {
-    struct hm_peer_route *route = find_asking_route(transport, from, answer);
+    struct hm_peer_route *route = find_waiting_route(transport, from, answer);
     if (!route) {
         return;
     }
     route->salt = answer->session->peer.salt;
     route->state = ROUTE_DOUBTED;
     struct hm_reader kept = hm_reader_of(hm_buf_view(&route->kept));
-    bool is_recent = hm_transport_now(transport) < route->kept_since + 2 * KEPT_MS;
+    bool is_recent = hm_transport_now(transport) < route->kept_since + 2 * RETENTION_MS;
     while (is_recent && hm_reader_left(&kept) > 0) {
         struct hm_bytes payload = hm_get_bytes(&kept, hm_get_u32(&kept));
         hm_peer_seal_full(&transport->peers, transport->cluster, answer->session, payload,

@@ -94,7 +94,7 @@ bool hm_port_lookup_find(uint16_t port, struct hm_port_lookup_entry out[HM_HELD_
 
 /* Returns true if a socket that listens at `held` serves `addr`. If `addr` is not a local
  * address, as with NAT, any non-loopback socket on that port qualifies. */
-static bool serves(const struct hm_addr *held, const struct hm_addr *addr, bool is_own)
+static bool serves_address(const struct hm_addr *held, const struct hm_addr *addr, bool is_own)
 {
     return hm_port_lookup_blocks(held, addr) ||
            (!is_own && held->port == addr->port && !hm_addr_is_loopback(held));
@@ -121,7 +121,7 @@ static bool mark_listening(const char *table, bool tcp, const struct hm_addr *ad
             break;
         }
         for (size_t i = 0; is_socket && held.listens && i < count; i++) {
-            out[i] = out[i] || serves(&held.addr, &addrs[i], is_own);
+            out[i] = out[i] || serves_address(&held.addr, &addrs[i], is_own);
         }
     }
     (void)fclose(file);

@@ -35,8 +35,8 @@ static uint64_t print_of(const struct hm_addr *to, struct hm_bytes frame)
     return hm_hash(hm_hash_addr(to), frame);
 }
 
-void hm_refusals_note_sent(struct hm_transport *transport, const struct hm_addr *to,
-                           struct hm_bytes frame)
+void hm_port_unreachable_note_sent(struct hm_transport *transport, const struct hm_addr *to,
+                                   struct hm_bytes frame)
 {
     transport->sent[transport->sent_next++ % HM_REFUSAL_FRAMES] =
         (struct hm_sent_frame){print_of(to, frame), hm_transport_now(transport)};
@@ -53,7 +53,7 @@ static bool was_sent_lately(const struct hm_transport *transport, const struct h
 
 /* ---- TCP attempts ---- */
 
-static void disconnect(struct hm_refusal_check *check)
+static void close_check(struct hm_refusal_check *check)
 {
     hm_watch_close(check->watch);
     check->watch = NULL;
@@ -68,7 +68,7 @@ static void end_check(struct hm_refusal_check *check)
     while (transport->checks[at] != check) {
         at++;
     }
-    disconnect(check);
+    close_check(check);
     hm_free(check);
     transport->checks[at] = transport->checks[--transport->check_count];
     transport->timing_changed = true;
@@ -79,7 +79,7 @@ static void end_attempt(struct hm_refusal_check *check, int error)
 {
     struct hm_transport *transport = check->transport;
     struct hm_addr addr = check->addr;
-    disconnect(check);
+    close_check(check);
     if (error == ECONNREFUSED && ++check->tries < TRIES) {
         check->due = hm_transport_now(transport) + TRY_GAP_MS;
         transport->timing_changed = true;
@@ -115,8 +115,8 @@ static void connect_check(struct hm_refusal_check *check)
     HM_ASSERT(check->watch != NULL);
 }
 
-void hm_refusals_take(struct hm_transport *transport, const struct hm_addr *about,
-                      struct hm_bytes quoted)
+void hm_port_unreachable_handle_icmp(struct hm_transport *transport, const struct hm_addr *about,
+                                     struct hm_bytes quoted)
 {
     if (!was_sent_lately(transport, about, quoted)) {
         transport->counters.unfounded++;
@@ -142,12 +142,12 @@ void hm_refusals_take(struct hm_transport *transport, const struct hm_addr *abou
 
 /* ---- timeouts ---- */
 
-hm_ms hm_refusals_deadline(const struct hm_transport *transport)
+hm_ms hm_port_unreachable_deadline(const struct hm_transport *transport)
 {
     return HM_LEAST(transport->checks, transport->check_count, one, (*one)->due);
 }
 
-void hm_refusals_tick(struct hm_transport *transport)
+void hm_port_unreachable_tick(struct hm_transport *transport)
 {
     hm_ms now = hm_transport_now(transport);
     for (size_t i = transport->check_count; i-- > 0;) {
@@ -163,7 +163,7 @@ void hm_refusals_tick(struct hm_transport *transport)
     }
 }
 
-void hm_refusals_fini(struct hm_transport *transport)
+void hm_port_unreachable_fini(struct hm_transport *transport)
 {
     while (transport->check_count > 0) {
         end_check(transport->checks[0]);

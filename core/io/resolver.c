@@ -35,8 +35,8 @@ struct hm_resolver {
     struct hm_resolver_events events;
 };
 
-static void take_addresses(struct hm_resolver *resolver, const struct lookup *lookup,
-                           const struct hm_addr *addr)
+static void store_addresses(struct hm_resolver *resolver, const struct lookup *lookup,
+                            const struct hm_addr *addr)
 {
     if (resolver->addr_count < HM_RESOLVER_ADDRS_MAX &&
         !HM_FIND(resolver->addrs, resolver->addr_count, one, hm_addr_equal(one, addr))) {
@@ -64,7 +64,7 @@ static void end_one(struct hm_resolver *resolver)
     }
 }
 
-static void on_found(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
 {
     struct lookup *lookup = request->data;
     struct hm_resolver *resolver = lookup->resolver;
@@ -80,7 +80,7 @@ static void on_found(uv_getaddrinfo_t *request, int status, struct addrinfo *fou
         is_found = true;
         addr.port = lookup->port;
         if (addr.family != 0) {
-            take_addresses(resolver, lookup, &addr);
+            store_addresses(resolver, lookup, &addr);
         }
     }
     uv_freeaddrinfo(found);
@@ -98,7 +98,7 @@ static void on_soon(void *resolver)
 }
 
 /* Parses "HOST" or "HOST:PORT". A name that is too long stays empty, and does not resolve. */
-static void split(const char *name, uint16_t port_default, struct lookup *lookup)
+static void split_host_port(const char *name, uint16_t port_default, struct lookup *lookup)
 {
     const char *colon = strrchr(name, ':');
     size_t size = colon ? (size_t)(colon - name) : strlen(name);
@@ -126,7 +126,7 @@ struct hm_resolver *hm_resolver_new(uv_loop_t *loop, const char *const *names, s
     resolver->soon = hm_timer_open(loop, on_soon, resolver);
     for (size_t i = 0; i < count; i++) {
         resolver->lookups[i].resolver = resolver;
-        split(names[i], port_default, &resolver->lookups[i]);
+        split_host_port(names[i], port_default, &resolver->lookups[i]);
     }
     return resolver;
 }
@@ -149,11 +149,11 @@ void hm_resolver_start(struct hm_resolver *resolver)
                            !hm_addr_is_loopback(self);
             struct hm_addr addr = is_self ? *self : lookup->literal;
             addr.port = lookup->literal.port;
-            take_addresses(resolver, lookup, &addr);
+            store_addresses(resolver, lookup, &addr);
             resolver->found++;
         } else if (lookup->host[0] != 0) {
             lookup->request.data = lookup;
-            resolver->pending += uv_getaddrinfo(resolver->loop, &lookup->request, on_found,
+            resolver->pending += uv_getaddrinfo(resolver->loop, &lookup->request, on_resolved,
                                                 lookup->host, NULL, &hints) == 0;
         }
     }

@@ -71,7 +71,8 @@ static void set_udp_options(int fd)
     setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
 }
 
-static enum hm_status explain(const struct hm_addr *addr, bool tcp, int error, struct hm_buf *out)
+static enum hm_status explain_error(const struct hm_addr *addr, bool tcp, int error,
+                                    struct hm_buf *out)
 {
     const char *kind = tcp ? "TCP" : "UDP";
     if (error == EADDRINUSE) {
@@ -93,7 +94,7 @@ enum hm_status hm_sockets_open(const struct hm_addr *addr, struct hm_sockets *ou
     for (int tries = 1;; tries++) {
         struct hm_sockets sockets = {.udp = -1, .tcp = open_one(addr, true), .addr = *addr};
         if (sockets.tcp < 0) {
-            return explain(addr, true, errno, error);
+            return explain_error(addr, true, errno, error);
         }
         sockets.addr.port = hm_socket_name(sockets.tcp).port;
         sockets.udp = open_one(&sockets.addr, false);
@@ -105,7 +106,7 @@ enum hm_status hm_sockets_open(const struct hm_addr *addr, struct hm_sockets *ou
         int why = errno;
         close(sockets.tcp);
         if (addr->port != 0 || why != EADDRINUSE || tries == FREE_PORT_TRIES) {
-            return explain(&sockets.addr, false, why, error);
+            return explain_error(&sockets.addr, false, why, error);
         }
     }
 }

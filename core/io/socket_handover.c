@@ -19,7 +19,7 @@
 #define CLOSING_MS 100
 
 struct kept {
-    char name[HM_KEPT_NAME_MAX + 1];
+    char name[HM_HANDOVER_NAME_MAX + 1];
     int fd;
     bool wanted; /* used by the node that started last */
 };
@@ -32,7 +32,7 @@ struct hm_socket_handover {
 static void add_socket(struct hm_socket_handover *kept, const char *name, size_t size, int fd)
 {
     struct kept item = {.fd = fd, .wanted = true};
-    if (fd < 0 || size > HM_KEPT_NAME_MAX) {
+    if (fd < 0 || size > HM_HANDOVER_NAME_MAX) {
         return;
     }
     memcpy(item.name, name, size);
@@ -47,7 +47,7 @@ static long number_in(const char *variable)
 
 /* Takes over the descriptors that systemd passed. $LISTEN_FDNAMES has a name for each one,
  * separated by colons. */
-static void take_passed(struct hm_socket_handover *kept)
+static void adopt_passed_sockets(struct hm_socket_handover *kept)
 {
     const char *names = getenv("LISTEN_FDNAMES");
     long count = number_in("LISTEN_PID") == getpid() ? number_in("LISTEN_FDS") : 0;
@@ -70,7 +70,7 @@ struct hm_socket_handover *hm_socket_handover_open(void)
         return NULL;
     }
     struct hm_socket_handover *kept = hm_alloc(1, sizeof *kept);
-    take_passed(kept);
+    adopt_passed_sockets(kept);
     return kept;
 }
 
@@ -85,7 +85,7 @@ void hm_socket_handover_free(struct hm_socket_handover *kept)
 void hm_socket_handover_add(struct hm_socket_handover *kept, const char *name, const int *fds,
                             size_t count)
 {
-    char state[HM_KEPT_NAME_MAX + 64];
+    char state[HM_HANDOVER_NAME_MAX + 64];
     if (!kept || count == 0) {
         return;
     }
@@ -163,7 +163,7 @@ static struct hm_addr end_socket(int fd)
 
 void hm_socket_handover_drop(struct hm_socket_handover *kept, const char *name)
 {
-    char state[HM_KEPT_NAME_MAX + 64];
+    char state[HM_HANDOVER_NAME_MAX + 64];
     struct hm_addr addr = {0};
     size_t left = 0;
     /* A copy: `name` may point into an item that is removed here. */

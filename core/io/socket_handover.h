@@ -15,8 +15,9 @@ struct hm_socket_handover *hm_socket_handover_open(void);
 /* Frees the table; the service manager keeps its copies. */
 void hm_socket_handover_free(struct hm_socket_handover *kept);
 
-/* Stores copies of the sockets under a name: ASCII without ':', at most HM_KEPT_NAME_MAX bytes. */
-#define HM_KEPT_NAME_MAX 63
+/* Stores copies of the sockets under a name: ASCII without ':', at most HM_HANDOVER_NAME_MAX bytes.
+ */
+#define HM_HANDOVER_NAME_MAX 63
 void hm_socket_handover_add(struct hm_socket_handover *kept, const char *name, const int *fds,
                             size_t count);
 /* Duplicates the i-th socket under the name; -1: there is none. */

@@ -12,7 +12,7 @@ struct hm_standby {
     const char *why;
 };
 
-static struct hm_pair make_fact(const char *key, const char *value)
+static struct hm_pair make_status_field(const char *key, const char *value)
 {
     return (struct hm_pair){hm_bytes_of_text(key), hm_bytes_of_text(value)};
 }
@@ -22,17 +22,17 @@ static void answer_request(struct hm_standby *standby, uint64_t connection,
 {
     char verdict[512];
     HM_LOCAL(hm_buf, bytes);
-    const struct hm_pair facts[] = {
-        make_fact("name", standby->name->text),
-        make_fact("addr", "none"),
-        make_fact("phase", "waiting for an address"),
+    const struct hm_pair details[] = {
+        make_status_field("name", standby->name->text),
+        make_status_field("addr", "none"),
+        make_status_field("phase", "waiting for an address"),
     };
     snprintf(verdict, sizeof verdict, "%s: %s", standby->name->text, standby->why);
     struct hm_message reply =
         HM_MSG(answer, .status = HM_NOT_READY, .reason = hm_bytes_of_text(verdict));
     if (request->kind == HM_MSG_status_query) {
         reply = HM_MSG(status_reply, .status = HM_NOT_READY, .verdict = hm_bytes_of_text(verdict),
-                       .facts = (struct hm_pair *)facts, .facts_count = HM_COUNT(facts));
+                       .details = (struct hm_pair *)details, .details_count = HM_COUNT(details));
     }
     *hm_incoming_call_of(&reply) = *hm_incoming_call_of(request);
     hm_message_encode(&bytes, &reply);

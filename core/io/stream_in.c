@@ -36,7 +36,7 @@ struct hm_in_link {
     enum in_stage stage;
     uint64_t number;
     bool federated;             /* of another cluster */
-    bool is_stranger;           /* the peer was not a known node at the last read */
+    bool is_unknown_peer;       /* the peer was not a known node at the last read */
     struct hm_stream_seal back; /* seals responses to another cluster */
     int fd;
     struct hm_watch *watch;
@@ -121,7 +121,7 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
 
 /* Answers a preamble with the key that it names: the cluster key or that of the federation, and
  * during a change of keys the second one of either. False: close the link. */
-static bool take_preamble(struct hm_in_link *link)
+static bool handle_preamble(struct hm_in_link *link)
 {
     struct hm_key keys[4] = {[0] = link->transport->key, [2] = link->transport->federation};
     uint64_t cluster;
@@ -153,8 +153,8 @@ static void make_room(struct hm_transport *transport, const struct hm_in_link *n
         if (link == newest || link->stage != IN_PROVED) {
             continue;
         }
-        if (!idlest || (link->is_stranger == idlest->is_stranger ? link->used < idlest->used
-                                                                 : link->is_stranger)) {
+        if (!idlest || (link->is_unknown_peer == idlest->is_unknown_peer ? link->used < idlest->used
+                                                                         : link->is_unknown_peer)) {
             idlest = link;
         }
         if (link->federated) {
@@ -184,9 +184,9 @@ static bool make_room_for_frame(struct hm_in_link *link)
         struct hm_in_link *slowest = link;
         for (size_t i = 0; i < transport->in_count; i++) {
             struct hm_in_link *other = transport->in[i];
-            if (other->counted && (other->is_stranger == slowest->is_stranger
+            if (other->counted && (other->is_unknown_peer == slowest->is_unknown_peer
                                        ? other->frame_began < slowest->frame_began
-                                       : other->is_stranger)) {
+                                       : other->is_unknown_peer)) {
                 slowest = other;
             }
         }
@@ -218,7 +218,7 @@ static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
 }
 
 /* Decrypts one frame and delivers its payload. Returns false if the link must be closed. */
-static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
+static bool handle_frame(struct hm_in_link *link, struct hm_bytes frame)
 {
     struct hm_transport *transport = link->transport;
     hm_buf_clear(&transport->plain);
@@ -246,7 +246,7 @@ static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
         make_room(transport, link);
         hm_out_received_host(transport, &link->from);
     } else if (link->federated) {
-        transport->events.cluster_asked(transport->events.context, link->number, payload);
+        transport->events.cluster_request(transport->events.context, link->number, payload);
     } else if (transport->own && hm_id_is_none(&link->peer_key)) {
         /* Anyone with the cluster key can open an unsigned stream. `hivemind doctor` does, to test
          * packet sizes, so the stream stays open. */
@@ -264,7 +264,7 @@ static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
 }
 
 /* Processes all complete frames of the input. False: close the link. */
-static bool take_frames(struct hm_in_link *link)
+static bool handle_frames(struct hm_in_link *link)
 {
     size_t done = 0;
     for (;;) {
@@ -279,7 +279,7 @@ static bool take_frames(struct hm_in_link *link)
         if (size == 0 || size > rest.size) {
             break;
         }
-        if (!take_frame(link, (struct hm_bytes){rest.data, size})) {
+        if (!handle_frame(link, (struct hm_bytes){rest.data, size})) {
             return false;
         }
         done += size;
@@ -317,25 +317,25 @@ static bool read_once(struct hm_in_link *link, size_t most, bool *gone)
     link->transport->counters.bytes_in += (uint64_t)got;
     link->used = hm_transport_now(link->transport);
     if (link->stage == IN_PREAMBLE && link->got.size >= HM_PREAMBLE_BYTES) {
-        *gone = !take_preamble(link);
+        *gone = !handle_preamble(link);
     }
     if (!*gone && link->stage != IN_PREAMBLE) {
-        *gone = !take_frames(link);
+        *gone = !handle_frames(link);
     }
     return !*gone && (size_t)got == room;
 }
 
 /* Returns the counter of the time that the link's sender has used in this loop iteration, and
- * updates `is_stranger`. Streams and keys are free to create, so the budget is per known key;
+ * updates `is_unknown_peer`. Streams and keys are free to create, so the budget is per known key;
  * all unknown nodes share one budget, and so do all other clusters. */
 static uint16_t *time_of_sender(struct hm_in_link *link)
 {
     const struct hm_transport_events *events = &link->transport->events;
     struct hm_in_turn *turn = &link->transport->turn;
     struct hm_id sender = link->peer_key;
-    link->is_stranger =
+    link->is_unknown_peer =
         !link->federated && events->knows && !events->knows(events->context, &link->peer, &sender);
-    if (link->federated || link->is_stranger) {
+    if (link->federated || link->is_unknown_peer) {
         sender = (struct hm_id){{[15] = link->federated}};
     } else if (hm_id_is_none(&sender)) {
         memcpy(sender.bytes, &link->number, sizeof link->number);
@@ -397,7 +397,7 @@ static struct hm_in_link *first_to_go(struct hm_in_link *a, struct hm_in_link *b
 
 /* Closes an unauthenticated link if there are too many from this host or in total. Rejecting the
  * newest link instead would let idle connections of an attacker lock members out. */
-static void make_room_for_stranger(struct hm_transport *transport, const struct hm_addr *from)
+static void limit_unauthenticated_links(struct hm_transport *transport, const struct hm_addr *from)
 {
     const struct hm_transport_limits *limits = &transport->limits;
     struct hm_in_link *of_host = NULL;
@@ -456,7 +456,7 @@ static void on_accept(void *user, int)
             return;
         }
         struct hm_addr from = hm_socket_addr(&name);
-        make_room_for_stranger(transport, &from);
+        limit_unauthenticated_links(transport, &from);
         add_link(transport, fd, &from);
     }
 }

@@ -192,7 +192,7 @@ static enum hm_status judge_receiver(const struct hm_out_link *link, struct hm_b
 }
 
 /* Reconnects, and keeps the queue. */
-static void renew(struct hm_out_link *link)
+static void reconnect_link(struct hm_out_link *link)
 {
     struct hm_buf queue = {0};
     hm_buf_append(&queue, link->queue.data + link->queue_at, link->queue.size - link->queue_at);
@@ -251,7 +251,7 @@ static void write_out(struct hm_out_link *link)
 {
     for (;;) {
         if (is_next_for_another(link) && may_renew(link)) {
-            renew(link);
+            reconnect_link(link);
             return;
         }
         seal_ahead(link);
@@ -404,7 +404,7 @@ static void on_ready(void *user, int events)
 /* Binds the socket to the address that datagrams are sent from. Limits per address at the peer then
  * count this node alone, and a firewall that admits the address admits streams and datagrams. If
  * binding fails, the system chooses the address. */
-static void speak_from_own_address(const struct hm_transport *transport, int fd, int family)
+static void bind_source_address(const struct hm_transport *transport, int fd, int family)
 {
     const int on = 1;
     struct hm_addr own = transport->sockets.addr;
@@ -437,7 +437,7 @@ int hm_out_connect(const struct hm_transport *transport, const struct hm_addr *t
      * If the kernel lacks BBR, the default applies. */
     (void)!setsockopt(*fd, IPPROTO_TCP, TCP_CONGESTION, "bbr", 3);
     (void)!setsockopt(*fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
-    speak_from_own_address(transport, *fd, family);
+    bind_source_address(transport, *fd, family);
     return connect(*fd, (struct sockaddr *)&name, size) == 0 ? 0 : errno;
 }
 
@@ -565,7 +565,7 @@ void hm_transport_hold(struct hm_transport *transport, const struct hm_addr *to,
 
 /* Returns true if the connection is stalled in TCP's retransmission backoff, in which TCP could
  * take seconds to detect that the peer is reachable again. */
-static bool hangs(const struct hm_out_link *link)
+static bool is_stalled(const struct hm_out_link *link)
 {
     struct tcp_info info;
     socklen_t size = sizeof info;
@@ -580,8 +580,8 @@ static bool hangs(const struct hm_out_link *link)
 
 static void end_backoff(struct hm_out_link *link)
 {
-    if (link->stage != OUT_CLOSED && hangs(link)) {
-        renew(link);
+    if (link->stage != OUT_CLOSED && is_stalled(link)) {
+        reconnect_link(link);
     } else if (link->stage == OUT_CLOSED && link->backoff) {
         hm_ms soon = link->began + link->transport->limits.backoff_min_ms;
         link->retry_at = hm_min(link->retry_at, soon);
@@ -612,7 +612,7 @@ void hm_out_renew(struct hm_transport *transport)
 {
     for (size_t i = 0; i < transport->out_count; i++) {
         if (transport->out[i]->stage != OUT_CLOSED) {
-            renew(transport->out[i]);
+            reconnect_link(transport->out[i]);
         }
     }
 }

@@ -20,7 +20,7 @@ struct hm_thread_queue {
 };
 
 /* Takes all posts. Posts that are added meanwhile run in the next turn. */
-static struct post *take_posts(struct hm_thread_queue *posts, size_t *count)
+static struct post *run_posts(struct hm_thread_queue *posts, size_t *count)
 {
     HM_SCOPED_LOCK(&posts->lock);
     struct post *items = posts->items;
@@ -34,7 +34,7 @@ static void on_async(uv_async_t *async)
 {
     struct hm_thread_queue *posts = async->data;
     size_t count;
-    HM_AUTO_FREE struct post *items = take_posts(posts, &count);
+    HM_AUTO_FREE struct post *items = run_posts(posts, &count);
     posts->before(posts->context);
     for (size_t i = 0; i < count; i++) {
         items[i].run(items[i].ctx, items[i].argument);
@@ -72,7 +72,7 @@ static void free_posts(uv_handle_t *handle)
 void hm_thread_queue_free(struct hm_thread_queue *posts)
 {
     size_t count;
-    struct post *items = take_posts(posts, &count);
+    struct post *items = run_posts(posts, &count);
     for (size_t i = 0; i < count; i++) {
         items[i].run(NULL, items[i].argument);
     }

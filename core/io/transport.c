@@ -52,11 +52,11 @@ void hm_stream_options(const struct hm_transport *transport, int fd, int idle_s)
     setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
 }
 
-static void reschedule(struct hm_transport *transport)
+static void reschedule_timer(struct hm_transport *transport)
 {
     hm_ms out = hm_out_deadline(transport);
     hm_ms in = hm_in_deadline(transport);
-    hm_ms check = hm_refusals_deadline(transport);
+    hm_ms check = hm_port_unreachable_deadline(transport);
     hm_ms next = hm_min(out, in);
     next = hm_min(check, next);
     hm_ms now = hm_transport_now(transport);
@@ -69,7 +69,7 @@ void hm_transport_flush(struct hm_transport *transport)
     hm_out_flush(transport);
     hm_datagrams_flush(transport); /* last: stream_down callbacks may send datagrams */
     if (transport->timing_changed) {
-        reschedule(transport);
+        reschedule_timer(transport);
     }
 }
 
@@ -111,7 +111,7 @@ static void on_due(void *user)
     struct hm_transport *transport = user;
     hm_out_tick(transport);
     hm_in_tick(transport);
-    hm_refusals_tick(transport);
+    hm_port_unreachable_tick(transport);
     transport->timing_changed = true;
 }
 
@@ -196,10 +196,10 @@ void hm_transport_free(struct hm_transport *transport)
     hm_datagrams_fini(transport);
     hm_routes_fini(&transport->routes);
     hm_enrollment_fini(&transport->enrollment);
-    hm_refusals_fini(transport);
+    hm_port_unreachable_fini(transport);
     hm_out_fini(transport);
     hm_in_fini(transport);
-    hm_cluster_asks_fini(transport);
+    hm_cluster_requests_fini(transport);
     hm_sockets_close(&transport->sockets);
     hm_sealer_fini(&transport->sealer);
     hm_peer_seal_fini(&transport->peers);

@@ -44,8 +44,8 @@ struct hm_transport_events {
     bool (*expects)(void *context, const struct hm_message *request);
     /* A request from another cluster arrived on a stream sealed with the federation key. Respond
      * with hm_transport_answer. This and the next callback may be NULL without a federation key. */
-    void (*cluster_asked)(void *context, uint64_t number, struct hm_bytes question);
-    /* The response to hm_transport_ask. HM_UNSEALED: the other cluster has a different key. */
+    void (*cluster_request)(void *context, uint64_t number, struct hm_bytes question);
+    /* The response to hm_transport_request. HM_UNSEALED: the other cluster has a different key. */
     void (*cluster_answered)(void *context, uint64_t call, enum hm_status status,
                              struct hm_bytes answer);
     /* Part of a large frame was received from or sent to this host, so the host is slow but
@@ -151,8 +151,8 @@ void hm_transport_enrolled(struct hm_transport *transport, uint64_t number, bool
  * cluster has this key, so a frame above HM_CLUSTER_FRAME_BYTES_MAX closes its stream, and the
  * idlest stream is evicted above HM_CLUSTER_STREAMS_MAX. */
 void hm_transport_federate(struct hm_transport *transport, const struct hm_key *key);
-void hm_transport_ask(struct hm_transport *transport, const struct hm_addr *to, uint64_t call,
-                      struct hm_bytes question);
+void hm_transport_request(struct hm_transport *transport, const struct hm_addr *to, uint64_t call,
+                          struct hm_bytes question);
 void hm_transport_answer(struct hm_transport *transport, uint64_t number, struct hm_bytes answer);
 #define HM_CLUSTER_BYTES_MAX       (64u << 10)
 #define HM_CLUSTER_FRAME_BYTES_MAX (1u << 20)

@@ -43,9 +43,9 @@ struct hm_sent_frame {
 /* A pending or cached enrollment request. */
 struct hm_enroll_seat {
     uint64_t number;
-    struct hm_enroll_question question;
+    struct hm_enroll_request question;
     struct hm_addr from;
-    hm_ms asked_at;
+    hm_ms requested_at;
     struct hm_buf answer; /* the sealed frame; empty: not answered yet */
 };
 
@@ -77,7 +77,7 @@ struct hm_in_turn {
 };
 
 struct hm_out_link;
-struct hm_cluster_ask;
+struct hm_cluster_request;
 struct hm_in_link;
 struct hm_refusal_check;
 
@@ -95,7 +95,7 @@ struct hm_transport {
         *own;            /* NULL: streams are not signed, and datagrams are shared frames */
     struct hm_id signer; /* see hm_transport_signer */
     unsigned signatures; /* made or checked in this turn of the loop */
-    struct hm_cluster_ask *asks;
+    struct hm_cluster_request *asks;
     uint64_t cluster;
     struct hm_sockets sockets;
     int family; /* of the UDP socket */
@@ -145,7 +145,7 @@ void hm_transport_moves(const struct hm_transport *transport, const struct hm_ad
 /* Enlarges the send buffer, so that a whole message to another cluster fits into one send(). */
 void hm_cluster_room(int fd);
 void hm_cluster_seal(struct hm_stream_seal *seal, struct hm_bytes payload, struct hm_buf *out);
-void hm_cluster_asks_fini(struct hm_transport *transport);
+void hm_cluster_requests_fini(struct hm_transport *transport);
 
 /* datagram.c */
 void hm_datagrams_init(struct hm_transport *transport);
@@ -155,9 +155,9 @@ void hm_datagrams_flush(struct hm_transport *transport);
 void hm_datagrams_fini(struct hm_transport *transport);
 
 /* enroll_server.c */
-/* Handles a frame for which hm_enroll_is_question is true. */
-void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *from,
-                        struct hm_bytes datagram);
+/* Handles a frame for which hm_enroll_is_request is true. */
+void hm_enrollment_handle_frame(struct hm_transport *transport, const struct hm_addr *from,
+                                struct hm_bytes datagram);
 void hm_enrollment_fini(struct hm_enrollment *enrollment);
 
 /* peer_routes.c */
@@ -168,20 +168,20 @@ void hm_routes_send(struct hm_transport *transport, const struct hm_receiver *to
 void hm_routes_note_payload(struct hm_transport *transport, const struct hm_addr *from,
                             struct hm_peer_session *session);
 /* Assigns the answer's session to the route that requested it, and sends the waiting payloads. */
-void hm_routes_take_answer(struct hm_transport *transport, const struct hm_addr *from,
-                           const struct hm_peer_frame *answer);
+void hm_routes_handle_answer(struct hm_transport *transport, const struct hm_addr *from,
+                             const struct hm_peer_frame *answer);
 void hm_routes_fini(struct hm_peer_routes *routes);
 
 /* port_unreachable.c */
-void hm_refusals_note_sent(struct hm_transport *transport, const struct hm_addr *to,
-                           struct hm_bytes frame);
+void hm_port_unreachable_note_sent(struct hm_transport *transport, const struct hm_addr *to,
+                                   struct hm_bytes frame);
 /* ICMP reports that no process listens at `about`. `quoted` is the start of the refused
  * datagram. */
-void hm_refusals_take(struct hm_transport *transport, const struct hm_addr *about,
-                      struct hm_bytes quoted);
-void hm_refusals_tick(struct hm_transport *transport);
-hm_ms hm_refusals_deadline(const struct hm_transport *transport);
-void hm_refusals_fini(struct hm_transport *transport);
+void hm_port_unreachable_handle_icmp(struct hm_transport *transport, const struct hm_addr *about,
+                                     struct hm_bytes quoted);
+void hm_port_unreachable_tick(struct hm_transport *transport);
+hm_ms hm_port_unreachable_deadline(const struct hm_transport *transport);
+void hm_port_unreachable_fini(struct hm_transport *transport);
 
 /* stream_out.c */
 /* Starts a TCP connection from the node's own address. Returns 0, EINPROGRESS or another error

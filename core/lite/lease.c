@@ -149,9 +149,9 @@ static void put_keepalive(struct lite_lease *lease, struct hm_buf *payload)
     hm_put_u8(payload, 0);
     hm_message_encode(payload, &message);
     if (hm_id_fits(&lease->id, &lease->key.id)) {
-        struct hm_letter letter = hm_endorsement_of_keepalive(&message);
-        hm_endorsement_sign(&lease->key, &letter, &arena);
-        hm_message_encode(payload, &HM_MSG(signed_letter, letter));
+        struct hm_endorsement endorsement = hm_endorsement_of_keepalive(&message);
+        hm_endorsement_sign(&lease->key, &endorsement, &arena);
+        hm_message_encode(payload, &HM_MSG(signed_endorsement, endorsement));
     }
 }
 
@@ -200,7 +200,7 @@ bool lite_lease_tick(struct lite_lease *lease, hm_ms now, struct hm_buf *payload
 
 /* ---- receiving ---- */
 
-static void take_keepers(struct lite_lease *lease, const struct hm_keepalive_reply *kept)
+static void store_keepers(struct lite_lease *lease, const struct hm_keepalive_reply *kept)
 {
     struct lite_target keepers[LITE_KEEPERS_MAX];
     size_t count = 0;
@@ -223,8 +223,8 @@ static bool note_reason(struct lite_lease *lease, struct hm_bytes reason)
     return strcmp(before, lease->reason) != 0;
 }
 
-static enum lite_news take_kept(struct lite_lease *lease, hm_ms now,
-                                const struct hm_keepalive_reply *kept, bool is_awaited)
+static enum lite_news handle_lease_granted(struct lite_lease *lease, hm_ms now,
+                                           const struct hm_keepalive_reply *kept, bool is_awaited)
 {
     bool news = !lease->kept || (kept->committed && !lease->committed);
     lease->kept = true;
@@ -242,11 +242,11 @@ static enum lite_news take_kept(struct lite_lease *lease, hm_ms now,
     if (kept->reason.size && note_reason(lease, kept->reason)) {
         return LITE_LIMITED;
     }
-    return !news ? LITE_NOTHING : lease->committed ? LITE_COMMITTED : LITE_KEPT;
+    return !news ? LITE_NOTHING : lease->committed ? LITE_COMMITTED : LITE_LEASED;
 }
 
-static enum lite_news take_refusal(struct lite_lease *lease, hm_ms now,
-                                   const struct hm_keepalive_reply *kept)
+static enum lite_news handle_refusal(struct lite_lease *lease, hm_ms now,
+                                     const struct hm_keepalive_reply *kept)
 {
     hm_ms wait = lease->refused_wait_ms ? lease->refused_wait_ms * 2 : lease->interval_ms;
     /* This client's own lease from a former address may hold the name, so retry within one
@@ -281,15 +281,15 @@ static enum lite_news take_refusal(struct lite_lease *lease, hm_ms now,
     return LITE_REFUSED;
 }
 
-static void raise_version(struct lite_lease *lease, const struct hm_version *told)
+static void raise_version(struct lite_lease *lease, const struct hm_version *reported)
 {
     struct hm_version *version = &lease->version;
-    *version = hm_version_newer(version, told);
+    *version = hm_version_newer(version, reported);
     version->seq = (version->seq | 1) + 1;
 }
 
-static enum lite_news take_answer(struct lite_lease *lease, hm_ms now,
-                                  const struct hm_keepalive_reply *kept)
+static enum lite_news handle_reply(struct lite_lease *lease, hm_ms now,
+                                   const struct hm_keepalive_reply *kept)
 {
     bool answer = lease->waiting && kept->call == lease->call;
     bool gone = hm_version_is_end(&kept->version);
@@ -308,11 +308,11 @@ static enum lite_news take_answer(struct lite_lease *lease, hm_ms now,
     lease->waiting = false;
     lease->tries = 0;
     mark_target(lease, now, false);
-    take_keepers(lease, kept);
+    store_keepers(lease, kept);
     switch (kept->status) {
     case HM_OK:
         lease->hops = 0;
-        return lease->withdrawing ? LITE_NOTHING : take_kept(lease, now, kept, answer);
+        return lease->withdrawing ? LITE_NOTHING : handle_lease_granted(lease, now, kept, answer);
     case HM_STALE:
         raise_version(lease, &kept->version);
         lease->next_at = now;
@@ -335,7 +335,7 @@ static enum lite_news take_answer(struct lite_lease *lease, hm_ms now,
     case HM_FULL:
         return next_target(lease, now) ? LITE_SILENT : LITE_NOTHING;
     default:
-        return take_refusal(lease, now, kept);
+        return handle_refusal(lease, now, kept);
     }
 }
 
@@ -349,7 +349,7 @@ enum lite_news lite_lease_receive(struct lite_lease *lease, hm_ms now, struct hm
     while (news == LITE_NOTHING && hm_reader_left(&in) &&
            hm_message_decode(&in, &arena, &message) == HM_OK) {
         if (message.kind == HM_MSG_keepalive_reply) {
-            news = take_answer(lease, now, &message.keepalive_reply);
+            news = handle_reply(lease, now, &message.keepalive_reply);
         }
     }
     return news;

@@ -15,7 +15,7 @@
 
 enum lite_news {
     LITE_NOTHING,
-    LITE_KEPT,      /* `current` holds the lease, which is not committed yet */
+    LITE_LEASED,    /* `current` holds the lease, which is not committed yet */
     LITE_COMMITTED, /* `current` holds the lease, which is committed */
     LITE_LIMITED, /* registered, but `reason` reports a rejected virtual host or a pending commit */
     LITE_REFUSED, /* rejected for `reason`; retried with backoff */

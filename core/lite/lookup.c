@@ -50,7 +50,7 @@ static size_t add_address(struct hm_addr *out, size_t count, size_t most,
     return count;
 }
 
-static bool read_found(const struct addrinfo *found, uint16_t port, struct hm_addr *out)
+static bool read_resolved(const struct addrinfo *found, uint16_t port, struct hm_addr *out)
 {
     *out = hm_socket_addr(found->ai_addr);
     out->port = port;
@@ -72,7 +72,7 @@ size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr
         target->why = failed ? gai_strerror(failed) : NULL;
         for (const struct addrinfo *at = failed ? NULL : found; at; at = at->ai_next) {
             struct hm_addr own; /* a member on this machine does not listen on loopback */
-            if (read_found(at, target->port, &addr)) {
+            if (read_resolved(at, target->port, &addr)) {
                 if (hm_route_means_self(target->host, &addr) &&
                     hm_route_default_source(addr.family, &own)) {
                     own.port = addr.port;

@@ -33,7 +33,7 @@ struct lite {
     struct hm_buf config;
     struct hm_buf payload;
     struct hm_buf frame;
-    bool told_silent; /* report an outage only once, until the client is registered again */
+    bool outage_reported; /* report an outage only once, until the client is registered again */
 };
 
 static volatile sig_atomic_t stopping;
@@ -54,7 +54,7 @@ static enum hm_status generate_secret(const char *path, struct hm_key *out, stru
         hm_buf_append(&directory, path, (size_t)(slash - path));
         (void)mkdir(hm_buf_text(&directory), 0700); /* creating the file reports a failure */
     }
-    return hm_keyfile_generate(path, out, error);
+    return hm_key_file_generate(path, out, error);
 }
 
 /* Derives the key, and with it the id, from the private key file and the name, so that clients with
@@ -70,10 +70,11 @@ static bool load_key(const struct lite_options *options, struct hm_node_key *key
     }
     if (status == HM_EXISTS) {
         hm_buf_clear(&error);
-        status = hm_keyfile_read(options->private_key, &secret, &error);
+        status = hm_key_file_read(options->private_key, &secret, &error);
     }
     if (status != HM_OK) {
-        lite_say("cannot load this client's private key (--private-key): %.*s", HM_TEXT(error));
+        lite_print_warning("cannot load this client's private key (--private-key): %.*s",
+                           HM_TEXT(error));
         return false;
     }
     hm_key_derive(&secret, hm_name_bytes(&options->name), seed);
@@ -112,16 +113,17 @@ static void list_joins(const struct lite *lite, char *out, size_t size)
     }
 }
 
-static void tell_silent(const struct lite *lite)
+static void report_outage(const struct lite *lite)
 {
     char joins[1024];
     list_joins(lite, joins, sizeof joins);
     if (lite->lease.keeper_count + lite->lease.join_count == 0) {
-        lite_say("cannot resolve any --join address: %s", joins);
+        lite_print_warning("cannot resolve any --join address: %s", joins);
     } else {
-        lite_say("no response from %s: unreachable, not a cluster member, or using a different "
-                 "cluster key (local key ID: %08x)",
-                 joins, lite->sealer.key_id);
+        lite_print_warning(
+            "no response from %s: unreachable, not a cluster member, or using a different "
+            "cluster key (local key ID: %08x)",
+            joins, lite->sealer.key_id);
     }
 }
 
@@ -138,34 +140,36 @@ static void look_up(struct lite *lite)
 }
 
 /* Prints a change of the lease's state. Returns true if the program must exit with `*code`. */
-static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_addr *from, int *code)
+static bool report_state_change(struct lite *lite, enum lite_news news, const struct hm_addr *from,
+                                int *code)
 {
     const char *addr = HM_ADDR_TEXT(from);
     switch (news) {
-    case LITE_KEPT:
+    case LITE_LEASED:
     case LITE_COMMITTED:
-        lite->told_silent = false;
-        lite_tell("%s is registered through %s%s", lite->options.name.text, addr,
-                  news == LITE_KEPT ? ", not committed yet" : " and served");
+        lite->outage_reported = false;
+        lite_print_info("%s is registered through %s%s", lite->options.name.text, addr,
+                        news == LITE_LEASED ? ", not committed yet" : " and served");
         return false;
     case LITE_LIMITED:
-        lite->told_silent = false;
-        lite_say("%s is registered through %s, but %s%s", lite->options.name.text, addr,
-                 lite->lease.committed ? "a virtual host was rejected: " : "", lite->lease.reason);
+        lite->outage_reported = false;
+        lite_print_warning("%s is registered through %s, but %s%s", lite->options.name.text, addr,
+                           lite->lease.committed ? "a virtual host was rejected: " : "",
+                           lite->lease.reason);
         return false;
     case LITE_REFUSED:
-        lite_say("rejected by %s: %s", addr, lite->lease.reason);
+        lite_print_warning("rejected by %s: %s", addr, lite->lease.reason);
         *code = EXIT_FAILED;
         return lite->options.once;
     case LITE_SILENT:
     case LITE_LOST:
-        if (!lite->told_silent) {
-            tell_silent(lite);
+        if (!lite->outage_reported) {
+            report_outage(lite);
         }
-        lite->told_silent = true;
+        lite->outage_reported = true;
         if (news == LITE_LOST) {
-            lite_say("the lease of %s has expired; its services are no longer registered",
-                     lite->options.name.text);
+            lite_print_warning("the lease of %s has expired; its services are no longer registered",
+                               lite->options.name.text);
         }
         *code = EXIT_SILENT;
         if (!lite->options.once) {
@@ -173,13 +177,14 @@ static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_ad
         }
         return lite->options.once;
     case LITE_WITHDRAWN:
-        lite_tell("%s is withdrawn", lite->options.name.text);
+        lite_print_info("%s is withdrawn", lite->options.name.text);
         *code = 0;
         return true;
     case LITE_ABANDONED:
-        lite_say("cannot withdraw %s: no node accepted the request. The services will be removed "
-                 "when the lease expires",
-                 lite->options.name.text);
+        lite_print_warning(
+            "cannot withdraw %s: no node accepted the request. The services will be removed "
+            "when the lease expires",
+            lite->options.name.text);
         *code = EXIT_FAILED;
         return true;
     default:
@@ -187,7 +192,7 @@ static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_ad
     }
 }
 
-static bool receive(struct lite *lite, int *code)
+static bool receive_datagrams(struct lite *lite, int *code)
 {
     uint8_t bytes[FRAME_BYTES_MAX];
     for (;;) {
@@ -209,7 +214,7 @@ static bool receive(struct lite *lite, int *code)
             struct hm_addr from = lite->socket.peer;
             enum lite_news news =
                 lite_lease_receive(&lite->lease, now, hm_buf_view(&lite->payload));
-            if (tell_news(lite, news, &from, code)) {
+            if (report_state_change(lite, news, &from, code)) {
                 return true;
             }
         }
@@ -257,14 +262,14 @@ static int keep_lease(struct lite *lite)
         }
         hm_buf_clear(&lite->payload);
         bool sends = lite_lease_tick(&lite->lease, now, &lite->payload, &news);
-        if (tell_news(lite, news, &lite->lease.current, &code)) {
+        if (report_state_change(lite, news, &lite->lease.current, &code)) {
             return code;
         }
         if (sends) {
             send_payload(lite, now);
         }
         wait_for_it(lite, &before);
-        if (lite->socket.fd >= 0 && receive(lite, &code)) {
+        if (lite->socket.fd >= 0 && receive_datagrams(lite, &code)) {
             return code;
         }
     }
@@ -280,16 +285,16 @@ int main(int argc, char **argv)
         return code;
     }
     if (sodium_init() < 0) {
-        lite_say("cannot get random bytes from the operating system");
+        lite_print_warning("cannot get random bytes from the operating system");
         return EXIT_FAILED;
     }
     hm_process_hide_memory();
-    if (hm_keyfile_read(lite.options.key, &lite.key, &error) != HM_OK) {
-        lite_say("%.*s", HM_TEXT(error));
+    if (hm_key_file_read(lite.options.key, &lite.key, &error) != HM_OK) {
+        lite_print_warning("%.*s", HM_TEXT(error));
         return EXIT_FAILED;
     }
     if (error.size > 0) {
-        lite_say("%.*s", HM_TEXT(error));
+        lite_print_warning("%.*s", HM_TEXT(error));
     }
     struct hm_node_key own;
     if (!load_key(&lite.options, &own)) {

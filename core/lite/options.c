@@ -51,7 +51,7 @@ static const char help[] =
     "SIGTERM and SIGINT withdraw the services.\n"
     "Exit codes: 0 withdrawn, 1 failure, 2 usage, 4 unreachable.\n";
 
-static bool complain(int *code)
+static bool print_error(int *code)
 {
     *code = 2;
     fputs("Try `hivemind-lite --help`.\n", stderr);
@@ -66,13 +66,14 @@ static bool read_joins(struct lite_options *options, char *text)
             *next++ = '\0';
         }
         if (options->join_count == LITE_JOIN_MAX) {
-            lite_say("--join accepts at most %d members", LITE_JOIN_MAX);
+            lite_print_warning("--join accepts at most %d members", LITE_JOIN_MAX);
             return false;
         }
         if (!lite_join_name_read(&options->joins[options->join_count], one, HM_DAEMON_PORT)) {
-            lite_say("--join: '%s' is not a valid address or host name. Use IP, NAME, IP:PORT or "
-                     "NAME:PORT",
-                     one);
+            lite_print_warning(
+                "--join: '%s' is not a valid address or host name. Use IP, NAME, IP:PORT or "
+                "NAME:PORT",
+                one);
             return false;
         }
         options->join_count++;
@@ -88,16 +89,18 @@ static bool read_service(struct lite_options *options, char *text)
     unsigned long port = colon ? strtoul(colon + 1, &end, 10) : 0;
     size_t size = colon ? (size_t)(colon - text) : 0;
     if (options->config.services_count == LITE_SERVICES_MAX) {
-        lite_say("--service %s: a lite client can announce at most %d services. For more, run "
-                 "`hivemind` with role host",
-                 text, LITE_SERVICES_MAX);
+        lite_print_warning(
+            "--service %s: a lite client can announce at most %d services. For more, run "
+            "`hivemind` with role host",
+            text, LITE_SERVICES_MAX);
         return false;
     }
     if (!colon || !isdigit((unsigned char)colon[1]) || *end || port < 1 || port > 65535 ||
         !hm_name_set(&service->name, text, size) || !hm_name_is_service(&service->name)) {
-        lite_say("--service: '%s' is not NAME:PORT. NAME can have at most %d letters, digits, "
-                 "inner hyphens and underscores; PORT is 1 to 65535",
-                 text, HM_NAME_MAX);
+        lite_print_warning(
+            "--service: '%s' is not NAME:PORT. NAME can have at most %d letters, digits, "
+            "inner hyphens and underscores; PORT is 1 to 65535",
+            text, HM_NAME_MAX);
         return false;
     }
     service->port = (uint16_t)port;
@@ -110,7 +113,7 @@ static bool read_vhost(struct lite_options *options, char *text)
 {
     size_t size = strlen(text);
     if (options->config.services_count == 0) {
-        lite_say("--vhost must follow the --service that it belongs to");
+        lite_print_warning("--vhost must follow the --service that it belongs to");
         return false;
     }
     struct hm_service *service = &options->services[options->config.services_count - 1];
@@ -120,9 +123,10 @@ static bool read_vhost(struct lite_options *options, char *text)
     }
     struct hm_bytes name = {(const uint8_t *)text, size};
     if (!hm_name_is_vhost(name) || service->vhosts_count == LITE_VHOSTS_MAX) {
-        lite_say("--vhost: '%s' is not a valid domain name, or the service has more than %d "
-                 "virtual hosts",
-                 text, LITE_VHOSTS_MAX);
+        lite_print_warning(
+            "--vhost: '%s' is not a valid domain name, or the service has more than %d "
+            "virtual hosts",
+            text, LITE_VHOSTS_MAX);
         return false;
     }
     service->vhosts[service->vhosts_count++].name = name;
@@ -134,14 +138,16 @@ static bool read_address(struct lite_options *options, const char *text)
     struct hm_address *address = &options->addresses[options->config.addresses_count];
     if (options->config.addresses_count == LITE_ADDRESSES_MAX ||
         !hm_addr_parse(text, 0, &address->addr) || address->addr.port) {
-        lite_say("--address: '%s' is not a valid IP address, or more than %d addresses were given",
-                 text, LITE_ADDRESSES_MAX);
+        lite_print_warning(
+            "--address: '%s' is not a valid IP address, or more than %d addresses were given", text,
+            LITE_ADDRESSES_MAX);
         return false;
     }
     if (!hm_addr_is_unicast(&address->addr)) {
-        lite_say("--address: %s is not a unicast address. Use an address of this device, or omit "
-                 "the option",
-                 text);
+        lite_print_warning(
+            "--address: %s is not a unicast address. Use an address of this device, or omit "
+            "the option",
+            text);
         return false;
     }
     options->config.addresses_count++;
@@ -151,9 +157,10 @@ static bool read_address(struct lite_options *options, const char *text)
 static bool read_name(struct lite_options *options, const char *text)
 {
     if (!hm_name_set(&options->name, text, strlen(text)) || !hm_name_is_label(&options->name)) {
-        lite_say("'%s' is not a valid name. Use --name with at most 63 letters, digits and inner "
-                 "hyphens",
-                 text);
+        lite_print_warning(
+            "'%s' is not a valid name. Use --name with at most 63 letters, digits and inner "
+            "hyphens",
+            text);
         return false;
     }
     return true;
@@ -164,7 +171,7 @@ static bool read_interval(struct lite_options *options, const char *text)
     char *end;
     double ms = strtod(text, &end) * 1000.0;
     if (*text == '\0' || *end || !(ms >= 1000.0 && ms <= INTERVAL_MS_MAX)) {
-        lite_say("--interval must be from 1 to 3600 seconds, not '%s'", text);
+        lite_print_warning("--interval must be from 1 to 3600 seconds, not '%s'", text);
         return false;
     }
     options->interval_ms = (uint32_t)ms;
@@ -176,8 +183,8 @@ static bool is_complete(struct lite_options *options)
     HM_LOCAL(hm_buf, bytes);
     char host[256] = "";
     if (options->join_count == 0 || options->config.services_count == 0) {
-        lite_say("%s is required",
-                 options->join_count == 0 ? "--join HOST[:PORT]" : "--service NAME:PORT");
+        lite_print_warning("%s is required",
+                           options->join_count == 0 ? "--join HOST[:PORT]" : "--service NAME:PORT");
         return false;
     }
     if (options->name.size == 0) {
@@ -191,9 +198,10 @@ static bool is_complete(struct lite_options *options)
         &bytes, &(struct hm_message){.kind = HM_MSG_host_config, .host_config = options->config});
     size_t size = bytes.size;
     if (size > LITE_CONFIG_BYTES_MAX) {
-        lite_say("the services and virtual hosts need %zu bytes, but the limit for a lite client "
-                 "is %u. Run `hivemind` with role host instead",
-                 size, LITE_CONFIG_BYTES_MAX);
+        lite_print_warning(
+            "the services and virtual hosts need %zu bytes, but the limit for a lite client "
+            "is %u. Run `hivemind` with role host instead",
+            size, LITE_CONFIG_BYTES_MAX);
         return false;
     }
     return true;
@@ -261,12 +269,12 @@ bool lite_options_read(struct lite_options *options, int argc, char **argv, int 
             return false;
         }
         if (!read_option(options, option)) {
-            return complain(code);
+            return print_error(code);
         }
     }
     if (optind < argc) {
-        lite_say("unexpected argument '%s'; expected only options", argv[optind]);
-        return complain(code);
+        lite_print_warning("unexpected argument '%s'; expected only options", argv[optind]);
+        return print_error(code);
     }
-    return is_complete(options) ? true : complain(code);
+    return is_complete(options) ? true : print_error(code);
 }

@@ -31,6 +31,6 @@ bool lite_options_read(struct lite_options *options, int argc, char **argv, int 
 /* Prints "hivemind-lite: ..." to stderr, as one line. */
 void lite_print(enum hm_priority priority, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* lite_say prints a warning; lite_tell prints an informational message. */
-#define lite_say(...)  lite_print(HM_PRIORITY_WARNING, __VA_ARGS__)
-#define lite_tell(...) lite_print(HM_PRIORITY_INFO, __VA_ARGS__)
+/* lite_print_warning prints a warning; lite_print_info prints an informational message. */
+#define lite_print_warning(...) lite_print(HM_PRIORITY_WARNING, __VA_ARGS__)
+#define lite_print_info(...)    lite_print(HM_PRIORITY_INFO, __VA_ARGS__)

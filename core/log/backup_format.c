@@ -113,7 +113,7 @@ enum hm_status hm_backup_write(struct hm_backup_writer *writer, const struct hm_
 
 /* Appends the current location in the file to the error, for example "in section 2 of 3 (log
  * audit)". */
-static void put_place(const struct hm_backup_reader *reader)
+static void put_location(const struct hm_backup_reader *reader)
 {
     if (reader->head.logs_count == 0) {
         hm_buf_printf(reader->error, "in its header");
@@ -126,11 +126,11 @@ static void put_place(const struct hm_backup_reader *reader)
     }
 }
 
-#define DAMAGED(reader, ...)                                       \
-    (put_place(reader), hm_buf_append_text((reader)->error, ": "), \
+#define DAMAGED(reader, ...)                                          \
+    (put_location(reader), hm_buf_append_text((reader)->error, ": "), \
      hm_buf_printf((reader)->error, __VA_ARGS__), HM_DAMAGED)
 
-static enum hm_status misplaced(const struct hm_backup_reader *reader)
+static enum hm_status reject_misplaced(const struct hm_backup_reader *reader)
 {
     return DAMAGED(reader, "unexpected block at byte %" PRIu64, reader->offset);
 }
@@ -183,8 +183,9 @@ static enum hm_status read_block(struct hm_backup_reader *reader, enum hm_messag
     }
     memcpy(reader->sum, sum, sizeof sum);
     struct hm_bytes body = {summed.data + sizeof size, size};
-    return hm_message_decode_only(body, kind, &reader->arena, out) == HM_OK ? HM_OK
-                                                                            : misplaced(reader);
+    return hm_message_decode_only(body, kind, &reader->arena, out) == HM_OK
+               ? HM_OK
+               : reject_misplaced(reader);
 }
 
 static enum hm_status read_start(struct hm_backup_reader *reader)
@@ -235,7 +236,7 @@ enum hm_status hm_backup_open(struct hm_backup_reader *reader)
         status = read_block(reader, HM_MSG_backup_header, &message);
     }
     if (status == HM_OK && !is_in_order(head)) {
-        status = misplaced(reader);
+        status = reject_misplaced(reader);
     }
     if (status == HM_OK) {
         memcpy(reader->logs, head->logs, head->logs_count * sizeof *head->logs);
@@ -262,7 +263,7 @@ static enum hm_status read_state(struct hm_backup_reader *reader, uint64_t bytes
         status = read_block(reader, HM_MSG_backup_data, &message);
         struct hm_bytes data = message.backup_data.data;
         if (status == HM_OK && (data.size == 0 || data.size > bytes - reader->state.size)) {
-            status = misplaced(reader);
+            status = reject_misplaced(reader);
         }
         if (status == HM_OK) {
             hm_buf_append(&reader->state, data.data, data.size);
@@ -279,7 +280,7 @@ static enum hm_status read_end(struct hm_backup_reader *reader)
     enum hm_status status = read_block(reader, HM_MSG_backup_end, &message);
     if (status == HM_OK && (message.backup_end.logs != reader->log_count ||
                             message.backup_end.bytes != reader->offset)) {
-        status = misplaced(reader);
+        status = reject_misplaced(reader);
     }
     if (status == HM_OK) {
         status = reader->source(reader->context, &more, &size);
@@ -297,7 +298,7 @@ enum hm_status hm_backup_next(struct hm_backup_reader *reader, struct hm_backup_
     HM_ASSERT(reader->log_count < reader->head.logs_count);
     enum hm_status status = read_block(reader, HM_MSG_backup_section, &message);
     if (status == HM_OK && !is_listed(reader, &message.backup_section.about)) {
-        status = misplaced(reader);
+        status = reject_misplaced(reader);
     }
     if (status == HM_OK) {
         *out = message.backup_section.about;

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Returns the index of the call `id`, or its insertion point. */
-static size_t place_of(const struct hm_calls *calls, uint64_t id)
+static size_t find_index(const struct hm_calls *calls, uint64_t id)
 {
     return HM_SEARCH(calls->count, at, hm_calls_at(calls, at)->id < id);
 }
@@ -36,14 +36,14 @@ struct hm_call *hm_calls_add(struct hm_calls *calls, unsigned kind, uint64_t use
 
 struct hm_call *hm_calls_find(const struct hm_calls *calls, uint64_t id)
 {
-    size_t at = place_of(calls, id);
+    size_t at = find_index(calls, id);
     bool there = at < calls->count && hm_calls_at(calls, at)->id == id;
     return there ? hm_calls_at(calls, at) : NULL;
 }
 
 void hm_calls_take(struct hm_calls *calls, struct hm_call *call)
 {
-    size_t at = place_of(calls, call->id);
+    size_t at = find_index(calls, call->id);
     struct hm_call **place = calls->items + calls->first + at;
     HM_ASSERT(at < calls->count && *place == call);
     if (at == 0) {

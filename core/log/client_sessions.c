@@ -18,8 +18,8 @@ struct hm_id hm_session_at(struct hm_id random, uint64_t log_ms)
     return id;
 }
 
-static void take_place(struct hm_client_sessions *sessions, struct hm_client_session *session,
-                       struct hm_request_id *out)
+static void assign_slot(struct hm_client_sessions *sessions, struct hm_client_session *session,
+                        struct hm_request_id *out)
 {
     session->open = session->open << 1 | 1;
     *out = (struct hm_request_id){.session = session->id,
@@ -29,7 +29,7 @@ static void take_place(struct hm_client_sessions *sessions, struct hm_client_ses
 
 /* Finds a slot for a new session. Reuses an old session without open requests, or appends. In a
  * full table, reuses any session without open requests. Returns NULL if there is none. */
-static struct hm_client_session *find_place(struct hm_client_sessions *sessions, hm_ms now)
+static struct hm_client_session *find_slot(struct hm_client_sessions *sessions, hm_ms now)
 {
     for (size_t i = 0; i < sessions->count; i++) {
         if (now - sessions->items[i].made_at >= SESSION_AGE_MS && sessions->items[i].open == 0) {
@@ -42,36 +42,36 @@ static struct hm_client_session *find_place(struct hm_client_sessions *sessions,
     return &HM_APPEND(sessions->items, sessions->count);
 }
 
-bool hm_client_sessions_take(struct hm_client_sessions *sessions, struct hm_random *random,
-                             hm_ms now, const struct hm_name *log, uint64_t log_ms,
-                             struct hm_request_id *out)
+bool hm_client_sessions_assign(struct hm_client_sessions *sessions, struct hm_random *random,
+                               hm_ms now, const struct hm_name *log, uint64_t log_ms,
+                               struct hm_request_id *out)
 {
     uint32_t window = sessions->window ? sessions->window : HM_SESSION_WINDOW;
-    hm_ms told_at = now;
-    uint64_t told_ms = log_ms;
+    hm_ms reported_at = now;
+    uint64_t reported_ms = log_ms;
     HM_EACH(sessions->items, sessions->count, session) {
         if (!hm_name_equal(&session->log, log)) {
             continue;
         }
         if (now - session->made_at < SESSION_AGE_MS && !(session->open >> (window - 1))) {
-            take_place(sessions, session, out);
+            assign_slot(sessions, session, out);
             return true;
         }
-        if (log_ms == HM_NEVER && now - session->told_at < SESSION_AGE_MS) {
-            told_ms = session->log_ms;
-            told_at = session->told_at;
+        if (log_ms == HM_NEVER && now - session->reported_at < SESSION_AGE_MS) {
+            reported_ms = session->log_ms;
+            reported_at = session->reported_at;
         }
     }
-    struct hm_client_session *session = told_ms == HM_NEVER ? NULL : find_place(sessions, now);
+    struct hm_client_session *session = reported_ms == HM_NEVER ? NULL : find_slot(sessions, now);
     if (session) {
-        struct hm_id id = hm_session_at(hm_random_id(random), told_ms + (now - told_at));
+        struct hm_id id = hm_session_at(hm_random_id(random), reported_ms + (now - reported_at));
         *session = (struct hm_client_session){.log = *log,
                                               .id = id,
                                               .next_seq = 1,
                                               .made_at = now,
-                                              .log_ms = told_ms,
-                                              .told_at = told_at};
-        take_place(sessions, session, out);
+                                              .log_ms = reported_ms,
+                                              .reported_at = reported_at};
+        assign_slot(sessions, session, out);
     }
     return session != NULL;
 }
@@ -88,7 +88,7 @@ void hm_client_sessions_release(struct hm_client_sessions *sessions, hm_ms now,
         HM_ASSERT(back < HM_SESSION_WINDOW && (session->open >> back & 1));
         session->open &= ~(UINT64_C(1) << back);
         if (status == HM_SESSION_EXPIRED) {
-            session->made_at = session->told_at = now - SESSION_AGE_MS;
+            session->made_at = session->reported_at = now - SESSION_AGE_MS;
         }
     }
 }

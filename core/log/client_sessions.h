@@ -25,8 +25,8 @@ struct hm_client_session {
     uint64_t next_seq;
     uint64_t open; /* bit i: request next_seq - 1 - i is open */
     hm_ms made_at;
-    uint64_t log_ms; /* log time as reported at `told_at` */
-    hm_ms told_at;
+    uint64_t log_ms; /* log time as reported at `reported_at` */
+    hm_ms reported_at;
 };
 
 /* The sessions of one client. A zeroed struct is valid and empty. */
@@ -43,10 +43,10 @@ struct hm_id hm_session_at(struct hm_id random, uint64_t log_ms);
  * current log time, or HM_NEVER to use a recently reported time. `now` is from any monotonic
  * clock. Returns false and leaves `out` unchanged if the caller must first get the log time from
  * the leader or, if `log_ms` was given, if the session table is full. */
-HM_MUST_USE bool hm_client_sessions_take(struct hm_client_sessions *sessions,
-                                         struct hm_random *random, hm_ms now,
-                                         const struct hm_name *log, uint64_t log_ms,
-                                         struct hm_request_id *out);
+HM_MUST_USE bool hm_client_sessions_assign(struct hm_client_sessions *sessions,
+                                           struct hm_random *random, hm_ms now,
+                                           const struct hm_name *log, uint64_t log_ms,
+                                           struct hm_request_id *out);
 /* Releases a request that completed with `status` or was abandoned. After HM_SESSION_EXPIRED,
  * the session and its cached log time are not used again. */
 void hm_client_sessions_release(struct hm_client_sessions *sessions, hm_ms now,

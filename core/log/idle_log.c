@@ -8,7 +8,7 @@ void hm_idle_fini(const struct hm_idle_log *idle)
     hm_bytes_free(idle->snapshot);
 }
 
-static struct hm_bytes encode(const struct hm_message *message)
+static struct hm_bytes encode_message(const struct hm_message *message)
 {
     HM_LOCAL(hm_buf, out);
     hm_message_encode(&out, message);
@@ -20,19 +20,19 @@ static void add_entries(struct hm_idle_log *idle, const struct hm_log_append *ap
     struct hm_message moved =
         HM_MSG(log_moved, .log = append->log, .first_index = append->first_index,
                .entries = append->entries, .entries_count = append->entries_count);
-    struct hm_bytes bytes = encode(&moved);
+    struct hm_bytes bytes = encode_message(&moved);
     HM_APPEND(idle->moved, idle->moved_count) = bytes;
     idle->bytes += bytes.size;
 }
 
-void hm_idle_take(struct hm_idle_log *idle, const struct hm_message *message, bool whole)
+void hm_idle_add_message(struct hm_idle_log *idle, const struct hm_message *message, bool whole)
 {
     if (message->kind == HM_MSG_log_hard_state) {
         idle->hard_state = message->log_hard_state;
     } else if (message->kind == HM_MSG_log_snapshot) {
         idle->snapshot_index = message->log_snapshot.last_index;
         hm_bytes_free(idle->snapshot);
-        idle->snapshot = whole ? encode(message) : (struct hm_bytes){0};
+        idle->snapshot = whole ? encode_message(message) : (struct hm_bytes){0};
     } else if (message->kind == HM_MSG_log_append) {
         add_entries(idle, &message->log_append);
     }
@@ -75,8 +75,8 @@ void hm_idle_move(const struct hm_idle_log *idle, struct hm_journal *journal)
         return;
     }
     /* An empty log_moved records that the log has no entries after its snapshot. */
-    struct hm_bytes none =
-        encode(&HM_MSG(log_moved, .log = idle->id, .first_index = idle->snapshot_index + 1));
+    struct hm_bytes none = encode_message(
+        &HM_MSG(log_moved, .log = idle->id, .first_index = idle->snapshot_index + 1));
     hm_journal_move(journal, &none, 1);
     hm_bytes_free(none);
 }

@@ -4,8 +4,8 @@
 #include "core/base/memory.h"
 #include "core/log/idle_log.h"
 
-#define REVIEW_MS        60000u
-#define KEPT_ENTRY_BYTES 64u /* journal overhead per entry, rounded up */
+#define REVIEW_MS            60000u
+#define ENTRY_OVERHEAD_BYTES 64u /* journal overhead per entry, rounded up */
 
 /* A write that is not durable yet. The journal numbers the writes of all logs in one sequence. */
 struct write {
@@ -91,7 +91,7 @@ struct hm_participant *hm_logs_find(const struct hm_logs *logs, uint32_t log)
     return found ? found->participant : NULL;
 }
 
-static void tell_wall(const struct hm_logs *logs, size_t at, hm_ms now)
+static void set_wall_clocks(const struct hm_logs *logs, size_t at, hm_ms now)
 {
     hm_raft_set_wall(hm_participant_raft(logs->items[at].participant), now,
                      logs->wall_known ? now + logs->wall_offset : 0);
@@ -102,7 +102,7 @@ void hm_logs_set_wall(struct hm_logs *logs, hm_ms now, uint64_t wall_ms)
     logs->wall_known = wall_ms != 0;
     logs->wall_offset = wall_ms - now;
     for (size_t i = 0; i < logs->count; i++) {
-        tell_wall(logs, i, now);
+        set_wall_clocks(logs, i, now);
     }
 }
 
@@ -122,7 +122,7 @@ struct hm_participant *hm_logs_open(struct hm_logs *logs, hm_ms now,
     }
     HM_INSERT(logs->items, logs->count, at) =
         (struct open_log){own.raft.log, hm_participant_new(&own, now)};
-    tell_wall(logs, at, now);
+    set_wall_clocks(logs, at, now);
     if (logs->failed) {
         hm_raft_persist_failed(hm_participant_raft(logs->items[at].participant), now);
     }
@@ -243,7 +243,7 @@ static void keep_idle(void *context, const struct hm_message *message)
         idle = &HM_APPEND(logs->idle, logs->idle_count);
         *idle = (struct hm_idle_log){.id = log_of(message)};
     }
-    hm_idle_take(idle, message, logs->config.resumes);
+    hm_idle_add_message(idle, message, logs->config.resumes);
 }
 
 /* Frees the snapshots of idle logs that can be read from the disk again. */
@@ -265,7 +265,7 @@ static enum hm_status recall_snapshot(const struct hm_logs *logs, struct hm_idle
     return here ? HM_OK : hm_journal_read_snapshot(logs->config.source, idle->id, &idle->snapshot);
 }
 
-static void restore(void *context, const struct hm_message *message)
+static void restore_message(void *context, const struct hm_message *message)
 {
     struct recovery *recovery = context;
     uint32_t log = log_of(message);
@@ -292,7 +292,7 @@ enum hm_status hm_logs_recover(struct hm_logs *logs, hm_ms now, const struct hm_
         return HM_OK;
     }
     enum hm_status status =
-        hm_journal_recover(logs->journal, files, count, restore, &recovery, error, report);
+        hm_journal_recover(logs->journal, files, count, restore_message, &recovery, error, report);
     if (status == HM_OK && recovery.damaged) {
         status = HM_DAMAGED;
         hm_buf_printf(error, "the journal and its snapshots are inconsistent");
@@ -349,8 +349,8 @@ void hm_logs_peer_reset(struct hm_logs *logs, hm_ms now, const struct hm_id *pee
 
 /* ---- effects ---- */
 
-static void persist(struct hm_logs *logs, hm_ms now, struct hm_participant *participant,
-                    const struct hm_log_effect *effect)
+static void persist_effect(struct hm_logs *logs, hm_ms now, struct hm_participant *participant,
+                           const struct hm_log_effect *effect)
 {
     if (!logs->journal) {
         hm_raft_durable(hm_participant_raft(participant), now, effect->number);
@@ -371,7 +371,7 @@ bool hm_logs_output(struct hm_logs *logs, hm_ms now, struct hm_log_effect *out)
             logs->turn++;
             idle++;
         } else if (out->kind == HM_LOG_PERSIST) {
-            persist(logs, now, participant, out);
+            persist_effect(logs, now, participant, out);
             idle = 0;
         } else {
             return true;
@@ -384,17 +384,17 @@ bool hm_logs_output(struct hm_logs *logs, hm_ms now, struct hm_log_effect *out)
 
 /* Drains the effects of a closing Raft engine and sends its writes to the journal. A snapshot
  * that was not applied yet replaces `snapshot`. */
-static void take_rest(struct hm_logs *logs, hm_ms now, struct hm_participant *participant,
-                      uint32_t log, struct hm_buf *snapshot)
+static void drain_effects(struct hm_logs *logs, hm_ms now, struct hm_participant *participant,
+                          uint32_t log, struct hm_buf *snapshot)
 {
     struct hm_effect effect;
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     while (hm_raft_output(hm_participant_raft(participant), &effect)) {
         if (effect.kind == HM_EFFECT_PERSIST) {
-            persist(logs, now, participant,
-                    &(struct hm_log_effect){
-                        .log = log, .number = effect.number, .message = effect.message});
+            persist_effect(logs, now, participant,
+                           &(struct hm_log_effect){
+                               .log = log, .number = effect.number, .message = effect.message});
         } else if (effect.kind == HM_EFFECT_APPLY &&
                    hm_message_decode_only(effect.message, HM_MSG_log_snapshot, &arena, &message) ==
                        HM_OK) {
@@ -429,7 +429,7 @@ enum hm_status hm_logs_close(struct hm_logs *logs, hm_ms now, uint32_t log)
     if (status != HM_OK && status != HM_BAD_ARGUMENT && status != HM_STALE) {
         return status;
     }
-    take_rest(logs, now, participant, log, &snapshot);
+    drain_effects(logs, now, participant, log, &snapshot);
     if (snapshot.size) {
         keep_snapshot(logs, hm_buf_view(&snapshot), hm_raft_snapshot_index(raft));
     }
@@ -484,7 +484,7 @@ bool hm_logs_disk_output(struct hm_logs *logs, struct hm_journal_batch *out)
 }
 
 /* Reports each log's highest durable write to its Raft engine. */
-static void tell_durable(struct hm_logs *logs, hm_ms now, uint64_t number)
+static void report_durable(struct hm_logs *logs, hm_ms now, uint64_t number)
 {
     size_t done = 0;
     HM_ASSERT(number <= logs->number);
@@ -515,7 +515,7 @@ static uint64_t journal_bytes_most(const struct hm_logs *logs)
     for (size_t i = 0; i < logs->count; i++) {
         const struct hm_retained_entries *kept =
             &hm_participant_replica(logs->items[i].participant)->kept;
-        bytes += 2 * (kept->bytes + hm_retained_count(kept) * KEPT_ENTRY_BYTES);
+        bytes += 2 * (kept->bytes + hm_retained_count(kept) * ENTRY_OVERHEAD_BYTES);
     }
     return bytes + 2 * HM_SUM(logs->idle, logs->idle_count, idle, idle->bytes);
 }
@@ -541,7 +541,7 @@ static void let_go(struct hm_logs *logs)
 
 void hm_logs_disk_done(struct hm_logs *logs, hm_ms now, enum hm_status status)
 {
-    tell_durable(logs, now, hm_journal_done(logs->journal, status));
+    report_durable(logs, now, hm_journal_done(logs->journal, status));
     let_go(logs);
     let_snapshots_go(logs);
     bool failed = hm_journal_failed(logs->journal);

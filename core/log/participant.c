@@ -8,7 +8,7 @@
 #include <string.h>
 
 /* Maximum number of callers waiting for one request. Further callers get HM_BUSY. */
-#define ASKERS_MAX 8u
+#define WAITERS_MAX 8u
 /* Applied entries are evicted from Raft's memory in steps of this size. */
 #define FORGET_EVERY 512u
 /* Minimum interval between a broken leader's transfers, because the next leader may be broken
@@ -26,7 +26,7 @@ struct pending {
     uint64_t term;
     struct hm_id session;
     uint64_t seq;
-    uint64_t tokens[ASKERS_MAX];
+    uint64_t tokens[WAITERS_MAX];
     size_t token_count;
 };
 
@@ -58,9 +58,9 @@ struct hm_participant {
     struct hm_participant_config config;
     struct hm_raft *raft;
     struct hm_replica replica;
-    uint64_t applied; /* Raft index */
-    uint64_t told_ms; /* log time that was last put into an entry */
-    hm_ms told_at;
+    uint64_t applied;     /* Raft index */
+    uint64_t reported_ms; /* log time that was last put into an entry */
+    hm_ms reported_at;
     bool broken;
     hm_ms hand_over_at;      /* next leadership transfer while broken */
     uint32_t forget_every;   /* entries */
@@ -79,9 +79,9 @@ struct hm_participant {
     uint32_t passed;        /* requests that have left the queue, modulo SLOT_MASK + 1 */
     struct hm_index by_seq; /* (session, seq) -> (passed + queue position) & SLOT_MASK */
 
-    struct hm_arena arena;          /* for the entry being applied */
-    struct hm_outcome outcome;      /* result of the last applied entry */
-    uint64_t answering[ASKERS_MAX]; /* tokens of the callers that wait for `outcome` */
+    struct hm_arena arena;           /* for the entry being applied */
+    struct hm_outcome outcome;       /* result of the last applied entry */
+    uint64_t answering[WAITERS_MAX]; /* tokens of the callers that wait for `outcome` */
     size_t answering_count;
     struct answer *answers; /* other answers: answer_first .. answer_count */
     size_t answer_first;
@@ -243,15 +243,16 @@ static void disown_pending(struct hm_participant *participant)
 uint64_t hm_participant_time(struct hm_participant *participant, hm_ms now)
 {
     uint64_t clocks_ms = hm_raft_time(participant->raft, now);
-    hm_ms passed = now - participant->told_at;
-    uint64_t log_ms = participant->told_ms + (participant->told_ms ? passed - passed / 8 : 0);
+    hm_ms passed = now - participant->reported_at;
+    uint64_t log_ms =
+        participant->reported_ms + (participant->reported_ms ? passed - passed / 8 : 0);
     if (clocks_ms == 0) {
         return 0;
     }
     log_ms = hm_max(log_ms, participant->replica.time_ms);
-    participant->told_at = now;
-    participant->told_ms = hm_max(clocks_ms, log_ms);
-    return participant->told_ms;
+    participant->reported_at = now;
+    participant->reported_ms = hm_max(clocks_ms, log_ms);
+    return participant->reported_ms;
 }
 
 enum hm_status hm_participant_propose(struct hm_participant *participant, hm_ms now,
@@ -260,7 +261,7 @@ enum hm_status hm_participant_propose(struct hm_participant *participant, hm_ms 
     struct pending *twin = submission->seq && hm_raft_role(participant->raft) == HM_RAFT_LEADER
                                ? find_pending(participant, &submission->session, submission->seq)
                                : NULL;
-    if (twin && twin->token_count == ASKERS_MAX) {
+    if (twin && twin->token_count == WAITERS_MAX) {
         return HM_BUSY;
     }
     if (twin) {
@@ -311,19 +312,19 @@ enum hm_status hm_participant_recover(struct hm_participant *participant, hm_ms 
 /* ---- snapshots ---- */
 
 /* Captures all parts of a snapshot except the machine state. */
-static enum hm_status describe(struct hm_participant *participant, bool with_kept,
-                               struct writing *out)
+static enum hm_status capture_metadata(struct hm_participant *participant, bool with_retained,
+                                       struct writing *out)
 {
     *out = (struct writing){.index = participant->replica.index, .applied = participant->applied};
     enum hm_status status = hm_raft_begin_snapshot(participant->raft, out->applied, &out->raft);
     if (status == HM_OK) { /* otherwise the log lacks some retained entries */
-        hm_replica_describe(&participant->replica, with_kept, &out->replica);
+        hm_replica_describe(&participant->replica, with_retained, &out->replica);
     }
     return status;
 }
 
 /* Wraps the fully serialized machine state into a snapshot. */
-static enum hm_status complete(struct writing *writing)
+static enum hm_status complete_snapshot(struct writing *writing)
 {
     hm_message_complete(hm_buf_view(&writing->replica), &writing->state);
     return hm_raft_end_snapshot(&writing->raft, &writing->state);
@@ -333,17 +334,17 @@ static enum hm_status complete(struct writing *writing)
 static enum hm_status write_now(struct hm_participant *participant, struct writing *out)
 {
     const struct hm_machine *machine = participant->config.machine;
-    enum hm_status status = describe(participant, true, out);
+    enum hm_status status = capture_metadata(participant, true, out);
     if (status != HM_OK) {
         return status;
     }
     if (machine->snapshot) {
         machine->snapshot(participant->config.context, &out->state);
     }
-    return complete(out);
+    return complete_snapshot(out);
 }
 
-static enum hm_status compact(struct hm_participant *participant, struct writing *writing)
+static enum hm_status compact_log(struct hm_participant *participant, struct writing *writing)
 {
     size_t size = writing->state.size;
     enum hm_status status = hm_raft_compact(participant->raft, &writing->state);
@@ -368,7 +369,7 @@ enum hm_status hm_participant_compact(struct hm_participant *participant)
     hm_retained_pack(&participant->replica.kept, UINT64_MAX);
     status = write_now(participant, &writing);
     if (status == HM_OK) {
-        status = compact(participant, &writing);
+        status = compact_log(participant, &writing);
         participant->applied_bytes = 0;
     }
     writing_fini(&writing);
@@ -427,12 +428,12 @@ static void give_up_writing(struct hm_participant *participant)
 static void end_writing(struct hm_participant *participant)
 {
     struct writing *writing = &participant->writing;
-    enum hm_status status = complete(writing);
+    enum hm_status status = complete_snapshot(writing);
     if (status == HM_OK && participant->purpose == TO_SHORTEN) {
         add_light(participant, writing);
         use_lights(participant);
     } else if (status == HM_OK && participant->purpose == TO_COMPACT) {
-        status = compact(participant, writing);
+        status = compact_log(participant, writing);
     } else if (status == HM_OK) {
         status = hm_raft_serve(participant->raft, &writing->state);
     }
@@ -446,9 +447,9 @@ static void begin_writing(struct hm_participant *participant, enum purpose purpo
 {
     const struct hm_machine *machine = participant->config.machine;
     struct writing *writing = &participant->writing;
-    bool with_kept = purpose == TO_COMPACT || purpose == TO_SERVE;
+    bool with_retained = purpose == TO_COMPACT || purpose == TO_SERVE;
     if (participant->purpose != FOR_NOTHING || participant->broken ||
-        describe(participant, with_kept, writing) != HM_OK) {
+        capture_metadata(participant, with_retained, writing) != HM_OK) {
         return; /* the snapshot is requested again */
     }
     participant->purpose = purpose;
@@ -595,8 +596,8 @@ static bool apply_entry(struct hm_participant *participant, const struct hm_effe
     return true;
 }
 
-static bool take_notice(struct hm_participant *participant, const struct hm_effect *effect,
-                        struct hm_log_effect *out)
+static bool handle_notice(struct hm_participant *participant, const struct hm_effect *effect,
+                          struct hm_log_effect *out)
 {
     switch (effect->notice) {
     case HM_RAFT_ROLE_CHANGED:
@@ -671,7 +672,7 @@ bool hm_participant_output(struct hm_participant *participant, struct hm_log_eff
             tells = apply_entry(participant, &effect, out);
             break;
         case HM_EFFECT_NOTIFY:
-            tells = take_notice(participant, &effect, out);
+            tells = handle_notice(participant, &effect, out);
             break;
         case HM_EFFECT_NONE:
             tells = false;

@@ -23,8 +23,8 @@ void hm_replica_fini(struct hm_replica *replica)
 }
 
 /* Builds the response to a duplicate request from the session table and the retained entries. */
-static void recall(struct hm_replica *replica, const struct hm_log_entry *entry,
-                   struct hm_outcome *out)
+static void replay_response(struct hm_replica *replica, const struct hm_log_entry *entry,
+                            struct hm_outcome *out)
 {
     const struct hm_session *session = hm_sessions_find(&replica->sessions, &entry->session);
     struct hm_log_entry again = *entry;
@@ -68,7 +68,7 @@ static bool is_new(struct hm_replica *replica, const struct hm_log_entry *entry,
     enum hm_status status =
         hm_sessions_note(&replica->sessions, &entry->session, entry->seq, replica->time_ms);
     if (status == HM_EXISTS) {
-        recall(replica, entry, out);
+        replay_response(replica, entry, out);
     } else if (status == HM_SESSION_EXPIRED) {
         snprintf(out->reason, sizeof out->reason,
                  "request %llu is too old to determine whether it was applied; check the result, "
@@ -116,10 +116,10 @@ uint64_t hm_replica_oldest(const struct hm_replica *replica)
     return replica->index + 1 - hm_retained_count(&replica->kept);
 }
 
-void hm_replica_describe(const struct hm_replica *replica, bool with_kept, struct hm_buf *out)
+void hm_replica_describe(const struct hm_replica *replica, bool with_retained, struct hm_buf *out)
 {
     const struct hm_retained_entries *kept = &replica->kept;
-    size_t count = with_kept ? hm_retained_count(kept) : 0;
+    size_t count = with_retained ? hm_retained_count(kept) : 0;
     HM_AUTO_FREE struct hm_log_item *items = hm_resize(NULL, count, sizeof *items);
     for (size_t i = 0; i < count; i++) {
         bool found = hm_retained_find(kept, hm_replica_oldest(replica) + i, &items[i]);
@@ -133,14 +133,14 @@ void hm_replica_describe(const struct hm_replica *replica, bool with_kept, struc
     hm_message_encode(out, &message);
 }
 
-void hm_replica_snapshot(const struct hm_replica *replica, bool with_kept, struct hm_buf *out)
+void hm_replica_snapshot(const struct hm_replica *replica, bool with_retained, struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, description);
     HM_ASSERT(out->size == 0);
     if (replica->machine->snapshot) {
         replica->machine->snapshot(replica->context, out);
     }
-    hm_replica_describe(replica, with_kept, &description);
+    hm_replica_describe(replica, with_retained, &description);
     hm_message_complete(hm_buf_view(&description), out);
 }
 

@@ -28,8 +28,8 @@ void hm_replica_apply(struct hm_replica *replica, const struct hm_log_request *r
 uint64_t hm_replica_oldest(const struct hm_replica *replica);
 
 /* Encodes the replica as a log_state into an empty buffer, with or without the retained entries. */
-void hm_replica_snapshot(const struct hm_replica *replica, bool with_kept, struct hm_buf *out);
+void hm_replica_snapshot(const struct hm_replica *replica, bool with_retained, struct hm_buf *out);
 /* Like hm_replica_snapshot, but omits the machine state, which hm_message_complete adds. */
-void hm_replica_describe(const struct hm_replica *replica, bool with_kept, struct hm_buf *out);
+void hm_replica_describe(const struct hm_replica *replica, bool with_retained, struct hm_buf *out);
 /* Replaces the replica's state with a snapshot. On HM_BAD_BYTES, the replica is unchanged. */
 HM_MUST_USE enum hm_status hm_replica_install(struct hm_replica *replica, struct hm_bytes snapshot);

@@ -10,12 +10,12 @@ static void drop_oldest(struct hm_retained_entries *kept)
     if (kept->packed.items) {
         kept->bytes -= hm_packed_drop_oldest(&kept->packed);
     } else {
-        kept->bytes -= kept->places[kept->place_first++].bytes;
+        kept->bytes -= kept->places[kept->location_first++].bytes;
         kept->place_count--;
     }
 }
 
-static void trim(struct hm_retained_entries *kept)
+static void trim_entries(struct hm_retained_entries *kept)
 {
     size_t count = hm_retained_count(kept);
     while (count > kept->keep.entries || (count > 1 && kept->bytes > kept->keep.bytes)) {
@@ -29,14 +29,14 @@ void hm_retained_limit(struct hm_retained_entries *kept, struct hm_keep keep)
 {
     kept->keep.entries = hm_min(keep.entries, HM_KEEP_ENTRIES_MAX);
     kept->keep.bytes = hm_min(keep.bytes, HM_KEEP_BYTES_MAX);
-    trim(kept);
+    trim_entries(kept);
 }
 
-static void move_places(struct hm_retained_entries *kept)
+static void move_locations(struct hm_retained_entries *kept)
 {
-    memmove(kept->places, kept->places + kept->place_first,
+    memmove(kept->places, kept->places + kept->location_first,
             kept->place_count * sizeof *kept->places);
-    kept->place_first = 0;
+    kept->location_first = 0;
 }
 
 void hm_retained_add(struct hm_retained_entries *kept, const struct hm_log_entry *entry,
@@ -49,7 +49,7 @@ void hm_retained_add(struct hm_retained_entries *kept, const struct hm_log_entry
     }
     kept->bytes += entry->request.size;
     if (kept->body) {
-        HM_ENQUEUE(kept->places, kept->place_first, kept->place_count) =
+        HM_ENQUEUE(kept->places, kept->location_first, kept->place_count) =
             (struct hm_retained_in_raft){raft_index, entry->time_ms, (uint32_t)entry->request.size,
                                          hm_packed_mark(&entry->session, entry->seq)};
     } else {
@@ -59,7 +59,7 @@ void hm_retained_add(struct hm_retained_entries *kept, const struct hm_log_entry
                                                            .seq = entry->seq,
                                                            .data = entry->request});
     }
-    trim(kept);
+    trim_entries(kept);
 }
 
 size_t hm_retained_count(const struct hm_retained_entries *kept)
@@ -96,7 +96,7 @@ bool hm_retained_find(const struct hm_retained_entries *kept, uint64_t index,
     }
     size_t at = (size_t)(index - oldest);
     if (at >= kept->packed.items) {
-        at += kept->place_first - kept->packed.items;
+        at += kept->location_first - kept->packed.items;
         return look_up(kept, index, &kept->places[at], out);
     }
     hm_packed_find(&kept->packed, index, out);
@@ -110,7 +110,7 @@ uint64_t hm_retained_written(const struct hm_retained_entries *kept, const struc
     uint64_t index = kept->last;
     uint32_t mark = hm_packed_mark(session, seq);
     for (size_t left = kept->place_count; left > 0; left--, index--) {
-        if (kept->places[kept->place_first + left - 1].mark == mark &&
+        if (kept->places[kept->location_first + left - 1].mark == mark &&
             hm_retained_find(kept, index, &item) && item.seq == seq &&
             hm_id_equal(&item.session, session)) {
             return index;
@@ -123,15 +123,15 @@ void hm_retained_pack(struct hm_retained_entries *kept, uint64_t raft_index)
 {
     struct hm_log_item item;
     uint64_t index = kept->last + 1 - kept->place_count;
-    while (kept->place_count && kept->places[kept->place_first].raft_index <= raft_index &&
+    while (kept->place_count && kept->places[kept->location_first].raft_index <= raft_index &&
            hm_retained_find(kept, index, &item)) {
         hm_packed_add(&kept->packed, &item);
-        kept->place_first++;
+        kept->location_first++;
         kept->place_count--;
         index++;
     }
-    if (kept->place_first > kept->place_count) {
-        move_places(kept);
+    if (kept->location_first > kept->place_count) {
+        move_locations(kept);
         kept->places = hm_shrink(kept->places, kept->place_count, sizeof *kept->places);
     }
 }

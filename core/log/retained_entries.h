@@ -35,8 +35,8 @@ struct hm_retained_entries {
     void *context;          /* passed to `body` */
     uint64_t last;          /* index of the newest entry */
     struct hm_packed packed;
-    struct hm_retained_in_raft *places; /* at place_first .. place_first + place_count */
-    size_t place_first;
+    struct hm_retained_in_raft *places; /* at location_first .. location_first + place_count */
+    size_t location_first;
     size_t place_count;
     uint64_t bytes;
 };

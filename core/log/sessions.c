@@ -19,14 +19,14 @@ uint64_t hm_session_made_at(const struct hm_id *session)
 }
 
 /* Returns the index of `id`, or its insertion point. */
-static size_t place_of(const struct hm_sessions *sessions, const struct hm_id *id)
+static size_t find_index(const struct hm_sessions *sessions, const struct hm_id *id)
 {
     return HM_SEARCH(sessions->count, at, hm_id_compare(&sessions->items[at].id, id) < 0);
 }
 
 static struct hm_session *find_session(const struct hm_sessions *sessions, const struct hm_id *id)
 {
-    size_t at = place_of(sessions, id);
+    size_t at = find_index(sessions, id);
     bool there = at < sessions->count && hm_id_equal(&sessions->items[at].id, id);
     return there ? &sessions->items[at] : NULL;
 }
@@ -41,7 +41,7 @@ static void use_session(struct hm_sessions *sessions, struct hm_session *session
 
 static struct hm_session *add_session(struct hm_sessions *sessions, const struct hm_id *id)
 {
-    size_t at = place_of(sessions, id);
+    size_t at = find_index(sessions, id);
     HM_ASSERT(sessions->count < HM_SESSIONS_MAX);
     HM_ASSERT(at == sessions->count || !hm_id_equal(&sessions->items[at].id, id));
     sessions->oldest_ms = sessions->count ? sessions->oldest_ms : UINT64_MAX;
@@ -175,7 +175,7 @@ void hm_sessions_fini(struct hm_sessions *sessions)
 
 /* Accepts a new session only if it was created recently. An expired session is older than that
  * limit, so it cannot be admitted again and its requests are never applied twice. */
-static enum hm_status admit(void *, const struct hm_log_entry *entry)
+static enum hm_status admit_session(void *, const struct hm_log_entry *entry)
 {
     uint64_t made_ms = hm_session_made_at(&entry->session);
     if (hm_sessions_find(entry->sessions, &entry->session)) {
@@ -185,4 +185,4 @@ static enum hm_status admit(void *, const struct hm_log_entry *entry)
     return recent ? HM_OK : HM_SESSION_EXPIRED;
 }
 
-const struct hm_machine hm_list_machine = {.admit = admit};
+const struct hm_machine hm_list_machine = {.admit = admit_session};

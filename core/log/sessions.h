@@ -8,7 +8,7 @@
 
 /* The text of a log_clock, which requests the log time. No state machine uses this text as a
  * query. */
-#define HM_LOG_CLOCK_WORDS "log time"
+#define HM_LOG_CLOCK_TEXT "log time"
 
 /* A stateless machine, for a log that consists only of its retained entries. Any client may
  * write, either without a session or with a session whose id is a version 7 UUID (RFC 9562)

@@ -59,7 +59,7 @@ static int open_to(const struct hm_addr *addr, uint32_t mtu, enum hm_connection_
 
 /* Reads until `out` is full, the peer closes, or it is silent for GREET_MS. Returns the number of
  * bytes. */
-static size_t receive(int fd, uint8_t *out, size_t size, bool *ended)
+static size_t receive_bytes(int fd, uint8_t *out, size_t size, bool *ended)
 {
     size_t got = 0;
     *ended = false;
@@ -89,18 +89,18 @@ static enum hm_connection_result exchange_preambles(int fd, const struct hm_key 
     if (send(fd, ours, sizeof ours, MSG_NOSIGNAL) != (ssize_t)sizeof ours) {
         return HM_CONNECTION_OTHER_KEY;
     }
-    size_t got = receive(fd, theirs, sizeof theirs, &ended);
+    size_t got = receive_bytes(fd, theirs, sizeof theirs, &ended);
     if (got == sizeof theirs && hm_greeting_read(key, ours, theirs, &peer, seal) == HM_OK) {
         return HM_CONNECTION_GREETED;
     }
-    return got == 0 && ended ? HM_CONNECTION_OTHER_KEY : HM_CONNECTION_TAKEN;
+    return got == 0 && ended ? HM_CONNECTION_OTHER_KEY : HM_CONNECTION_ACCEPTED;
 }
 
 enum hm_connection_result hm_connection_probe_run(const struct hm_addr *addr,
                                                   const struct hm_key *key)
 {
     HM_LOCAL(hm_stream_seal, seal);
-    enum hm_connection_result result = HM_CONNECTION_TAKEN;
+    enum hm_connection_result result = HM_CONNECTION_ACCEPTED;
     HM_AUTO_CLOSE int fd = open_to(addr, 0, &result);
     if (fd < 0) {
         return result;

@@ -5,7 +5,7 @@
 #include "core/wire/seal.h"
 
 enum hm_connection_result {
-    HM_CONNECTION_TAKEN,     /* connected; without a key nothing more is known */
+    HM_CONNECTION_ACCEPTED,  /* connected; without a key nothing more is known */
     HM_CONNECTION_GREETED,   /* connected, and the peer has the same key */
     HM_CONNECTION_OTHER_KEY, /* the peer closed the connection without an answer */
     HM_CONNECTION_REFUSED,   /* the machine answers, but nothing listens on the port */

@@ -26,8 +26,8 @@ bool hm_http_probe_read_reply(struct hm_bytes reply, struct hm_http_reply *out)
     return true;
 }
 
-static enum hm_status exchange(int fd, const char *host, const char *path,
-                               struct hm_http_reply *out)
+static enum hm_status exchange_request(int fd, const char *host, const char *path,
+                                       struct hm_http_reply *out)
 {
     HM_LOCAL(hm_buf, question);
     uint8_t reply[HEAD_BYTES];
@@ -62,5 +62,5 @@ enum hm_status hm_http_probe_status(const struct hm_addr *server, const char *ho
     if (connect(fd, (const struct sockaddr *)&to, size) != 0) {
         return errno == EINPROGRESS ? HM_TIMEOUT : HM_UNREACHABLE;
     }
-    return exchange(fd, host, path, out);
+    return exchange_request(fd, host, path, out);
 }

@@ -112,8 +112,8 @@ static bool read_output(int from, struct hm_buf *out)
 
 /* Reads the output until the program itself ends: processes that it leaves behind may keep the pipe
  * open. */
-static enum hm_status follow(pid_t pid, int from, uint32_t timeout_ms,
-                             struct hm_program_result *out)
+static enum hm_status collect_output(pid_t pid, int from, uint32_t timeout_ms,
+                                     struct hm_program_result *out)
 {
     hm_ms end = hm_now_ms() + timeout_ms;
     bool open = true;
@@ -157,7 +157,7 @@ enum hm_status hm_program_run(const char *const argv[], uint32_t timeout_ms,
     hm_free(environment);
     close(ends[1]);
     (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
-    enum hm_status status = error == 0 ? follow(pid, ends[0], timeout_ms, out) : HM_IO;
+    enum hm_status status = error == 0 ? collect_output(pid, ends[0], timeout_ms, out) : HM_IO;
     close(ends[0]);
     return status;
 }

@@ -44,7 +44,7 @@ struct place {
 };
 
 /* Finds a name or its insertion point. Between two blocks, prefers the end of the first. */
-static struct place find_place(const struct names_map *map, struct hm_bytes name)
+static struct place find_position(const struct names_map *map, struct hm_bytes name)
 {
     struct place place = {0};
     size_t end = map->blocks_count;
@@ -67,7 +67,7 @@ static struct place find_place(const struct names_map *map, struct hm_bytes name
 
 const struct names_entry *names_map_find(const struct names_map *map, struct hm_bytes name)
 {
-    return find_place(map, name).found;
+    return find_position(map, name).found;
 }
 
 /* ---- changes ---- */
@@ -80,7 +80,7 @@ static void drop_block(struct names_block *block)
 }
 
 /* Returns a writable block, copying it first if the frozen view shares it. */
-static struct names_block *own_block(struct names_map *map, size_t at)
+static struct names_block *writable_block(struct names_map *map, size_t at)
 {
     struct names_block *block = map->blocks[at];
     if (block->users > 1) {
@@ -96,7 +96,7 @@ static struct names_block *own_block(struct names_map *map, size_t at)
  * sorted insertions fill their blocks. */
 static struct place make_room(struct names_map *map, struct place place)
 {
-    struct names_block *block = map->blocks_count ? own_block(map, place.block) : NULL;
+    struct names_block *block = map->blocks_count ? writable_block(map, place.block) : NULL;
     if (block && block->count < BLOCK_NAMES) {
         return place;
     }
@@ -121,7 +121,7 @@ static int compare_owners(const void *a, const void *b)
                             (struct hm_bytes){other->text, other->size});
 }
 
-static struct names_owner *take_owner(struct names_map *map, struct hm_bytes text)
+static struct names_owner *acquire_owner(struct names_map *map, struct hm_bytes text)
 {
     struct names_owner *owner = hm_alloc(1, offsetof(struct names_owner, text) + text.size);
     owner->size = (uint8_t)text.size;
@@ -141,12 +141,12 @@ const struct names_entry *names_map_add(struct names_map *map, struct hm_bytes n
     HM_ASSERT(name.size >= 1 && name.size <= NAMES_TEXT_BYTES_MAX);
     HM_ASSERT(owner.size >= 1 && owner.size <= NAMES_TEXT_BYTES_MAX);
     struct names_entry *entry = hm_alloc(1, offsetof(struct names_entry, text) + name.size);
-    entry->owner = take_owner(map, owner);
+    entry->owner = acquire_owner(map, owner);
     entry->index = index;
     entry->time_ms = time_ms < NAMES_TIME_MAX ? time_ms : NAMES_TIME_MAX;
     entry->size = (uint8_t)name.size;
     memcpy(entry->text, name.data, name.size);
-    struct place place = make_room(map, find_place(map, name));
+    struct place place = make_room(map, find_position(map, name));
     struct names_block *block = map->blocks[place.block];
     hm_open_gap(block->names, block->count++, place.at, sizeof *block->names);
     block->names[place.at] = entry;
@@ -167,12 +167,12 @@ static void free_removed(struct names_map *map, void *removed)
 
 bool names_map_erase(struct names_map *map, struct hm_bytes name)
 {
-    struct place place = find_place(map, name);
+    struct place place = find_position(map, name);
     if (!place.found) {
         return false;
     }
     struct names_owner *owner = place.found->owner;
-    struct names_block *block = own_block(map, place.block);
+    struct names_block *block = writable_block(map, place.block);
     HM_REMOVE(block->names, block->count, place.at, 1);
     if (block->count == 0) {
         HM_REMOVE(map->blocks, map->blocks_count, place.block, 1);
@@ -192,7 +192,7 @@ bool names_map_erase(struct names_map *map, struct hm_bytes name)
 void names_map_walk(const struct names_map *map, struct hm_bytes from,
                     bool (*visit)(void *context, const struct names_entry *entry), void *context)
 {
-    struct place place = find_place(map, from);
+    struct place place = find_position(map, from);
     for (; place.block < map->blocks_count; place.block++, place.at = 0) {
         const struct names_block *block = map->blocks[place.block];
         for (; place.at < block->count; place.at++) {

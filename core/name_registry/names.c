@@ -40,20 +40,20 @@ static struct hm_names_item item_of(const struct names_entry *entry)
                                   .time_ms = entry->time_ms};
 }
 
-static void say_message(struct names *names, const struct hm_message *message,
-                        struct hm_outcome *out)
+static void reply_with_message(struct names *names, const struct hm_message *message,
+                               struct hm_outcome *out)
 {
     hm_buf_clear(&names->answer);
     hm_message_encode(&names->answer, message);
     out->data = hm_buf_view(&names->answer);
 }
 
-static void say_holder(struct names *names, const struct names_entry *entry, enum hm_status status,
-                       struct hm_outcome *out)
+static void reply_with_holder(struct names *names, const struct names_entry *entry,
+                              enum hm_status status, struct hm_outcome *out)
 {
     out->status = status;
     out->index = entry->index;
-    say_message(names, &HM_MSG(names_holder, item_of(entry)), out);
+    reply_with_message(names, &HM_MSG(names_holder, item_of(entry)), out);
 }
 
 /* ---- requests ---- */
@@ -73,7 +73,7 @@ static void register_name(struct names *names, const struct hm_log_entry *entry,
         if (hm_bytes_equal(names_owner(known), request->owner)) {
             out->index = known->index;
         } else {
-            say_holder(names, known, HM_NAME_TAKEN, out);
+            reply_with_holder(names, known, HM_NAME_TAKEN, out);
         }
     } else if (bytes > (names->bytes_max ? names->bytes_max : NAMES_BYTES_MAX)) {
         refuse_request(out, HM_FULL, "the name registry is full; release unused names");
@@ -89,13 +89,13 @@ static void release_name(struct names *names, const struct hm_names_release *req
     if (!known) {
         refuse_request(out, HM_NOT_FOUND, "the name is not registered");
     } else if (!hm_bytes_equal(names_owner(known), request->owner)) {
-        say_holder(names, known, HM_DENIED, out);
+        reply_with_holder(names, known, HM_DENIED, out);
     } else {
         names_map_erase(&names->map, request->name);
     }
 }
 
-static bool decode(struct names *names, struct hm_bytes bytes, struct hm_message *out)
+static bool decode_request(struct names *names, struct hm_bytes bytes, struct hm_message *out)
 {
     struct hm_reader in = hm_reader_of(bytes);
     hm_arena_clear(&names->arena);
@@ -111,7 +111,7 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
 {
     struct names *names = context;
     struct hm_message request;
-    bool decoded = decode(names, entry->request, &request);
+    bool decoded = decode_request(names, entry->request, &request);
     if (decoded && request.kind == HM_MSG_names_register) {
         register_name(names, entry, &request.names_register, out);
     } else if (decoded && request.kind == HM_MSG_names_release) {
@@ -123,11 +123,12 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
 
 /* Responds to a duplicate request. The log records only whether the request failed, so the
  * details come from the current state. */
-static void repeat(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)
+static void handle_duplicate(void *context, const struct hm_log_entry *entry,
+                             struct hm_outcome *out)
 {
     struct names *names = context;
     struct hm_message request;
-    bool decoded = decode(names, entry->request, &request);
+    bool decoded = decode_request(names, entry->request, &request);
     bool registers = decoded && request.kind == HM_MSG_names_register;
     if (!registers && !(decoded && request.kind == HM_MSG_names_release)) {
         refuse_kind(out);
@@ -146,7 +147,7 @@ static void repeat(void *context, const struct hm_log_entry *entry, struct hm_ou
         out->status = registers ? HM_NAME_TAKEN : known ? HM_DENIED : HM_NOT_FOUND;
     }
     if (known && !own && (out->status == HM_NAME_TAKEN || out->status == HM_DENIED)) {
-        say_holder(names, known, out->status, out);
+        reply_with_holder(names, known, out->status, out);
     }
 }
 
@@ -185,7 +186,8 @@ static bool add_to_page(void *context, const struct names_entry *entry)
     return true;
 }
 
-static void list(struct names *names, const struct hm_names_list *question, struct hm_outcome *out)
+static void list_names(struct names *names, const struct hm_names_list *question,
+                       struct hm_outcome *out)
 {
     bool bounded = question->most && question->most < PAGE_MAX;
     struct page page = {
@@ -195,23 +197,23 @@ static void list(struct names *names, const struct hm_names_list *question, stru
                                : question->prefix;
     page.items = hm_arena_alloc(&names->arena, page.most, sizeof *page.items);
     names_map_walk(&names->map, from, add_to_page, &page);
-    say_message(
+    reply_with_message(
         names,
         &HM_MSG(names_page, .items = page.items, .items_count = page.count, .last = !page.more),
         out);
 }
 
-static void query(void *context, struct hm_bytes question, struct hm_outcome *out)
+static void answer_query(void *context, struct hm_bytes question, struct hm_outcome *out)
 {
     struct names *names = context;
     struct hm_message message;
-    bool decoded = decode(names, question, &message);
+    bool decoded = decode_request(names, question, &message);
     if (decoded && message.kind == HM_MSG_names_list) {
-        list(names, &message.names_list, out);
+        list_names(names, &message.names_list, out);
     } else if (decoded && message.kind == HM_MSG_names_check) {
         const struct names_entry *known = names_map_find(&names->map, message.names_check.name);
         if (known) {
-            say_holder(names, known, HM_OK, out);
+            reply_with_holder(names, known, HM_OK, out);
         } else {
             refuse_request(out, HM_NOT_FOUND, "the name is not registered");
         }
@@ -282,7 +284,7 @@ static bool put_entry(void *context, const struct names_entry *entry)
     return true;
 }
 
-static void snapshot(void *context, struct hm_buf *out)
+static void write_snapshot(void *context, struct hm_buf *out)
 {
     struct names *names = context;
     struct names_writing writing = begin_writing(names, out, false);
@@ -377,7 +379,7 @@ static bool get_entry(struct reading *reading)
     return number || entry->owner->names == 1; /* each text is written once */
 }
 
-static enum hm_status install(void *context, struct hm_bytes state)
+static enum hm_status install_snapshot(void *context, struct hm_bytes state)
 {
     struct names *names = context;
     struct reading reading = {.in = hm_reader_of(state)};
@@ -407,9 +409,9 @@ void names_fini(struct names *names)
 }
 
 const struct hm_machine names_machine = {.apply = apply_entry,
-                                         .repeat = repeat,
-                                         .query = query,
-                                         .snapshot = snapshot,
-                                         .install = install,
+                                         .repeat = handle_duplicate,
+                                         .query = answer_query,
+                                         .snapshot = write_snapshot,
+                                         .install = install_snapshot,
                                          .snapshot_begin = snapshot_begin,
                                          .snapshot_more = snapshot_more};

@@ -40,6 +40,6 @@ void hm_check_status_on_query(struct hm_node *node, const struct hm_request *req
                                   name->text);
     } else {
         struct hm_message onward = *request->message;
-        hm_outgoing_ask(node, HM_CALL_CHECKS, request->token, node->now + WAIT_MS, &onward);
+        hm_outgoing_query(node, HM_CALL_CHECKS, request->token, node->now + WAIT_MS, &onward);
     }
 }

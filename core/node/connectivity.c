@@ -169,4 +169,4 @@ void hm_connectivity_on_path(struct hm_node *node, const struct hm_sender *sende
     }
 }
 
-const struct hm_subsystem hm_part_connectivity = {.size = sizeof(struct hm_connectivity)};
+const struct hm_subsystem hm_subsystem_connectivity = {.size = sizeof(struct hm_connectivity)};

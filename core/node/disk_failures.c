@@ -103,7 +103,7 @@ static void journal_done(struct hm_node *node, enum hm_status status)
     }
     if (status == HM_OK && !node->journal_begun) {
         node->journal_begun = true;
-        hm_data_keep_identity(node);
+        hm_data_save_identity(node);
     }
 }
 
@@ -192,7 +192,7 @@ static void free_disk(struct hm_node *node)
     hm_buf_fini(&node->disk_queue->copy_write.content);
 }
 
-const struct hm_subsystem hm_part_disk_queue = {
+const struct hm_subsystem hm_subsystem_disk_queue = {
     .size = sizeof(struct hm_disk_queue),
     .init = init_disk,
     .tick = retry_writes,

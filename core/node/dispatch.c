@@ -75,7 +75,7 @@ static void on_joined(struct hm_node *node, const struct hm_sender *sender,
         return;
     }
     hm_generation_change_note_answer(node, sender, &message->joined);
-    if (hm_trust_sync_takes_digest(node, sender, &message->joined) &&
+    if (hm_trust_sync_accepts_digest(node, sender, &message->joined) &&
         !hm_generation_change_on_admitted(node, sender, &message->joined) &&
         !hm_view_refresh_on_digest(node, &message->joined)) {
         hm_joining_on_joined(node, sender, message);
@@ -90,7 +90,7 @@ static void on_refusal(struct hm_node *node, const struct hm_sender *sender,
     }
 }
 
-/* The message role_ask has no row, because only roles handle it. */
+/* The message role_call has no row, because only roles handle it. */
 static const struct row rows[] = {
     [HM_MSG_ping] = {.message = hm_membership_on_swim},
     [HM_MSG_ack] = {.message = hm_membership_on_swim},
@@ -100,10 +100,10 @@ static const struct row rows[] = {
     [HM_MSG_alive] = {.message = hm_membership_on_swim},
     [HM_MSG_stopping] = {.message = hm_membership_on_stopping},
     [HM_MSG_member_stops] = {.message = hm_membership_on_stopping},
-    [HM_MSG_slice_ask] = {.message = hm_known_members_on_slice},
-    [HM_MSG_slice_tell] = {.message = hm_known_members_on_slice},
-    [HM_MSG_level_ask] = {.message = hm_feature_level_on_message},
-    [HM_MSG_level_tell] = {.message = hm_feature_level_on_message},
+    [HM_MSG_neighbors_query] = {.message = hm_known_members_on_slice},
+    [HM_MSG_neighbors_reply] = {.message = hm_known_members_on_slice},
+    [HM_MSG_level_query] = {.message = hm_feature_level_on_message},
+    [HM_MSG_level_reply] = {.message = hm_feature_level_on_message},
     [HM_MSG_report] = {.message = hm_member_removal_on_report},
     [HM_MSG_hint] = {.message = hm_suspicion_hints_on_hint},
     [HM_MSG_feed_event] = {.message = hm_feeds_on_message},
@@ -112,11 +112,11 @@ static const struct row rows[] = {
     [HM_MSG_feed_quiet] = {.message = hm_feeds_on_message},
     [HM_MSG_feed_news] = {.message = hm_feeds_on_message},
     [HM_MSG_feed_behind] = {.message = hm_feeds_on_message},
-    [HM_MSG_push] = {.message = hm_pushed_configs_on_message},
+    [HM_MSG_push] = {.message = hm_pushed_services_on_message},
     [HM_MSG_pushed] = {.message = hm_local_services_on_pushed},
-    [HM_MSG_reconcile_summary] = {.message = hm_pushed_configs_on_message},
-    [HM_MSG_reconcile_versions] = {.message = hm_pushed_configs_on_message},
-    [HM_MSG_reconcile_deltas] = {.message = hm_pushed_configs_on_message},
+    [HM_MSG_reconcile_summary] = {.message = hm_pushed_services_on_message},
+    [HM_MSG_reconcile_versions] = {.message = hm_pushed_services_on_message},
+    [HM_MSG_reconcile_deltas] = {.message = hm_pushed_services_on_message},
     [HM_MSG_config_pull] = {.message = hm_local_services_on_pull},
     [HM_MSG_vote_request] = {.message = hm_event_log_on_message},
     [HM_MSG_vote_reply] = {.message = hm_event_log_on_message},
@@ -130,19 +130,19 @@ static const struct row rows[] = {
     [HM_MSG_reach_stream] = {.message = hm_joining_on_reach},
     [HM_MSG_reached] = {.message = hm_join_requests_on_reached},
     [HM_MSG_witness] = {.message = hm_join_requests_on_witness},
-    [HM_MSG_moved_ask] = {.message = hm_joining_on_moved_ask},
-    [HM_MSG_moved_tell] = {.message = hm_join_requests_on_moved_tell},
+    [HM_MSG_moved_query] = {.message = hm_joining_on_moved_query},
+    [HM_MSG_moved_reply] = {.message = hm_join_requests_on_moved_reply},
     [HM_MSG_joined] = {.message = on_joined},
-    [HM_MSG_trusted_ask] = {.message = hm_trust_sync_on_ask},
+    [HM_MSG_trusted_query] = {.message = hm_trust_sync_on_request},
     [HM_MSG_trusted_nodes] = {.message = hm_trust_sync_on_list},
     [HM_MSG_root_key_request] = {.message = hm_root_key_transfer_on_request},
     [HM_MSG_root_key_reply] = {.message = hm_root_key_transfer_on_reply},
     [HM_MSG_key_command] = {.request = hm_key_commands_on_command},
     [HM_MSG_generation] = {.message = hm_generation_change_on_generation},
     [HM_MSG_refusal] = {.message = on_refusal},
-    [HM_MSG_rival] = {.message = hm_split_brain_on_conflict},
-    [HM_MSG_give_way] = {.message = hm_split_brain_on_yield},
-    [HM_MSG_founding] = {.message = hm_cluster_bootstrap_on_message},
+    [HM_MSG_conflicting_cluster] = {.message = hm_split_brain_on_conflict},
+    [HM_MSG_cluster_yield] = {.message = hm_split_brain_on_yield},
+    [HM_MSG_candidacy] = {.message = hm_cluster_bootstrap_on_message},
     [HM_MSG_submitted] = {.message = hm_outgoing_on_submitted},
     [HM_MSG_records_page] = {.message = hm_initial_sync_on_page},
     [HM_MSG_version_reply] = {.message = hm_propagation_report_on_version},
@@ -175,14 +175,14 @@ static const struct row rows[] = {
     [HM_MSG_paths] = {.request = hm_connectivity_on_paths},
     [HM_MSG_path_datagram] = {.message = hm_connectivity_on_path},
     [HM_MSG_path_stream] = {.message = hm_connectivity_on_path},
-    [HM_MSG_take] = {.request = hm_local_services_on_take},
+    [HM_MSG_takeover] = {.request = hm_local_services_on_takeover},
     [HM_MSG_emit] = {.request = hm_user_events_on_emit},
     [HM_MSG_token_change] = {.request = hm_join_tokens_on_change},
     [HM_MSG_tokens_query] = {.request = hm_join_tokens_on_query},
     [HM_MSG_tokens_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_leave] = {.request = hm_query_on_leave},
     [HM_MSG_recover] = {.request = hm_recovery_on_recover},
-    [HM_MSG_found] = {.request = hm_cluster_bootstrap_on_command},
+    [HM_MSG_bootstrap_command] = {.request = hm_cluster_bootstrap_on_command},
     [HM_MSG_rejoin] = {.request = hm_recovery_on_rejoin},
     [HM_MSG_backup_query] = {.request = hm_backup_on_query},
     [HM_MSG_backup_piece] = {.message = hm_outgoing_on_reply},
@@ -204,7 +204,7 @@ static const struct row rows[] = {
 
 const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
     [HM_CALL_HOST] = {.submitted = hm_modules_config_submitted,
-                      .untaken = hm_local_services_untaken},
+                      .untaken = hm_local_services_on_unaccepted},
     [HM_CALL_START] = {.submitted = hm_event_log_start_submitted},
     [HM_CALL_LEAVE] = {.submitted = hm_commands_leave_submitted,
                        .expired = hm_commands_leave_expired},
@@ -224,7 +224,7 @@ const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
                         .expired = hm_outgoing_forward_expired},
     [HM_CALL_MEMBERS] = {.answered = hm_propagation_report_members,
                          .expired = hm_propagation_report_nobody},
-    [HM_CALL_VERSION] = {.send = hm_propagation_report_ask},
+    [HM_CALL_VERSION] = {.send = hm_propagation_report_request},
     [HM_CALL_LOGS] = {.submitted = hm_log_admin_submitted},
     [HM_CALL_ADMIN] = {.send = hm_log_admin_again, .expired = hm_log_admin_expired},
     [HM_CALL_LOG] = {.send = hm_log_calls_send,
@@ -250,7 +250,7 @@ static const struct row *find_row(enum hm_message_kind kind)
  * role, or the node that a role request specifies. */
 static struct hm_whom whom_of(const struct hm_message *message)
 {
-    struct hm_role_ask ask;
+    struct hm_role_call ask;
     const char *role = find_row(message->kind)->role;
     if (!hm_role_request_unwrap(message, &ask)) {
         return (struct hm_whom){.role = hm_name_of(role ? role : "")};
@@ -271,7 +271,7 @@ static bool is_known(const struct hm_node *node, const struct hm_whom *whom)
 static bool ends_here(const struct hm_node *node, const struct hm_request *request,
                       const struct hm_whom *whom)
 {
-    struct hm_role_ask ask;
+    struct hm_role_call ask;
     bool is_ours = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
     return hm_role_request_unwrap(request->message, &ask) &&
            hm_role_messages_has_role(node, &whom->role) &&
@@ -284,7 +284,7 @@ static bool ends_here(const struct hm_node *node, const struct hm_request *reque
  * HM_UNREACHABLE, because statuses such as HM_NOT_FOUND have role-specific meanings. */
 static enum hm_status refusal_of(const struct hm_request *request, enum hm_status status)
 {
-    struct hm_role_ask ask;
+    struct hm_role_call ask;
     bool is_for_role = hm_role_request_unwrap(request->message, &ask) && ask.role.size;
     return is_for_role ? HM_UNREACHABLE : status;
 }
@@ -307,7 +307,7 @@ static void pass_on(struct hm_node *node, const struct hm_request *request)
             whom.role.text, node->config.name.text);
     } else if (travels && (knows_all ? is_known(node, &whom) : is_ours)) {
         whom.is_direct = knows_all;
-        whom.asker = is_ours ? (struct hm_id){{0}} : request->from;
+        whom.requester = is_ours ? (struct hm_id){{0}} : request->from;
         hm_outgoing_forward_to_whom(node, request->token, &whom, request->message);
     } else if (travels && knows_all && !hm_id_is_none(&whom.node)) {
         hm_incoming_answer_status(node, request->token, refusal_of(request, HM_NOT_FOUND),
@@ -377,7 +377,7 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
         return;
     }
     enum hm_status status =
-        hm_permissions_role_ask(node, request->sender, &request->from, request->message);
+        hm_permissions_role_request(node, request->sender, &request->from, request->message);
     status = status == HM_OK ? hm_modules_run_chain(node, request) : status;
     if (status == HM_OK) {
         request_handler *handler = find_row(request->message->kind)->request;
@@ -409,21 +409,21 @@ static void open_and_request(struct hm_node *node, const struct hm_sender *sende
         return;
     }
     origin->call = *call;
-    origin->asked = message->kind;
+    origin->requested = message->kind;
     struct hm_request request = {
         .message = message, .owner = origin->owner || origin->wraps, .sender = sender};
-    request.from = origin->local || origin->wraps  ? (struct hm_id){{0}}
-                   : hm_id_is_none(&origin->asker) ? origin->peer.id
-                                                   : origin->asker;
+    request.from = origin->local || origin->wraps      ? (struct hm_id){{0}}
+                   : hm_id_is_none(&origin->requester) ? origin->peer.id
+                                                       : origin->requester;
     request.token = hm_incoming_open(node, sender, origin);
-    if (request.token && hm_incoming_takes_body(node, &request)) {
+    if (request.token && hm_incoming_charge_body(node, &request)) {
         handle_request(node, &request);
     }
 }
 
 /* Handles a command that a module sends to its own node. */
 static void request_command(struct hm_node *node, const struct hm_peer *from,
-                            const struct hm_role_ask *ask)
+                            const struct hm_role_call *ask)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message command;
@@ -499,7 +499,7 @@ static bool admit_message(struct hm_node *node, const struct hm_sender *sender,
         count_denial(node);
         if (node->control
                 .logs) { /* the sender may have been promoted while this node was offline */
-            hm_trust_ask(node, &sender->peer);
+            hm_trust_request_list(node, &sender->peer);
         }
         return false;
     }
@@ -523,12 +523,12 @@ static void dispatch_message(struct hm_node *node, const struct hm_sender *sende
     }
     if (row->message) {
         row->message(node, sender, message);
-    } else if (sender->class == HM_SENDER_SELF && message->kind == HM_MSG_role_ask &&
-               message->role_ask.role.size == 0) {
-        request_command(node, &sender->peer, &message->role_ask);
+    } else if (sender->class == HM_SENDER_SELF && message->kind == HM_MSG_role_call &&
+               message->role_call.role.size == 0) {
+        request_command(node, &sender->peer, &message->role_call);
     } else {
         struct hm_origin origin = {.peer = sender->peer,
-                                   .asker = sender->requester,
+                                   .requester = sender->requester,
                                    .is_doubted = has_unverified_roles(node, sender)};
         open_and_request(node, sender, &origin, message);
     }
@@ -539,14 +539,14 @@ static bool admit_other_cluster(const struct hm_node *node, const struct hm_mess
     const struct hm_policy *policy = hm_policy_of(message->kind);
     return hm_policy_allows(policy, HM_SENDER_OTHER_CLUSTER) &&
            (!(policy->conditions & HM_IF_REQUEST_TABLE) ||
-            (message->kind == HM_MSG_role_ask &&
-             hm_role_messages_accepts_other_cluster(node, &message->role_ask)));
+            (message->kind == HM_MSG_role_call &&
+             hm_role_messages_accepts_other_cluster(node, &message->role_call)));
 }
 
 /* Handles a command from a local client or from another cluster. A command is a message of class
  * CONTROL; any other input is dropped. */
-static void take_command(struct hm_node *node, hm_ms now, uint64_t connection,
-                         enum hm_sender_class class, struct hm_bytes bytes)
+static void handle_command(struct hm_node *node, hm_ms now, uint64_t connection,
+                           enum hm_sender_class class, struct hm_bytes bytes)
 {
     node->now = now;
     struct hm_reader in = hm_reader_of(bytes);
@@ -567,23 +567,23 @@ static void take_command(struct hm_node *node, hm_ms now, uint64_t connection,
 
 void hm_node_control(struct hm_node *node, hm_ms now, uint64_t connection, struct hm_bytes message)
 {
-    take_command(node, now, connection, HM_SENDER_LOCAL_USER, message);
+    handle_command(node, now, connection, HM_SENDER_LOCAL_USER, message);
 }
 
 void hm_node_control_owner(struct hm_node *node, hm_ms now, uint64_t connection,
                            struct hm_bytes message)
 {
-    take_command(node, now, connection, HM_SENDER_LOCAL_OWNER, message);
+    handle_command(node, now, connection, HM_SENDER_LOCAL_OWNER, message);
 }
 
-void hm_node_cluster_asked(struct hm_node *node, hm_ms now, uint64_t connection,
-                           struct hm_bytes message)
+void hm_node_cluster_request(struct hm_node *node, hm_ms now, uint64_t connection,
+                             struct hm_bytes message)
 {
-    take_command(node, now, connection | HM_NODE_OTHER_CLUSTER, HM_SENDER_OTHER_CLUSTER, message);
+    handle_command(node, now, connection | HM_NODE_OTHER_CLUSTER, HM_SENDER_OTHER_CLUSTER, message);
 }
 
-void hm_node_cluster_answered(struct hm_node *node, hm_ms now, uint64_t number,
-                              enum hm_status status, struct hm_bytes message)
+void hm_node_cluster_reply(struct hm_node *node, hm_ms now, uint64_t number, enum hm_status status,
+                           struct hm_bytes message)
 {
     struct hm_message answer;
     node->now = now;
@@ -628,8 +628,8 @@ void hm_dispatch_mail(struct hm_node *node)
 /* Handles probes and acks from another generation of this cluster. Otherwise a node that has not
  * learned of a recovery would be declared failed. This node reports its generation to the
  * sender, and the node in the older generation then requests to join the newer generation. */
-static void hear_other_generation(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_message *message)
+static void handle_other_generation(struct hm_node *node, const struct hm_sender *sender,
+                                    const struct hm_message *message)
 {
     struct hm_message heard = *message;
     bool known = hm_members_find(&node->view->members, &sender->peer.id) != NULL;
@@ -638,9 +638,9 @@ static void hear_other_generation(struct hm_node *node, const struct hm_sender *
     }
     /* Feed positions refer to the sender's generation, and are meaningless here. */
     if (message->kind == HM_MSG_ping) {
-        heard.ping.members = heard.ping.state = (struct hm_place){0};
+        heard.ping.members = heard.ping.state = (struct hm_feed_position){0};
     } else if (message->kind == HM_MSG_ack) {
-        heard.ack.members = heard.ack.state = (struct hm_place){0};
+        heard.ack.members = heard.ack.state = (struct hm_feed_position){0};
     }
     if (known || !node->is_control || node->view->cluster == 0) {
         hm_membership_on_swim(node, sender, &heard);
@@ -652,7 +652,7 @@ static void hear_other_generation(struct hm_node *node, const struct hm_sender *
 }
 
 /* Reads the attachment that follows a message into `attachment`, and records it in `sender`. The
- * attachment is the requester of a role_ask that a control node forwards, or the letter of a
+ * attachment is the requester of a role_call that a control node forwards, or the letter of a
  * joining node or a lite client. Returns false if the sender forwards a request but this node
  * cannot verify the sender's control role. */
 static bool read_attachment(struct hm_node *node, struct hm_sender *sender,
@@ -662,18 +662,18 @@ static bool read_attachment(struct hm_node *node, struct hm_sender *sender,
     struct hm_reader next = *in;
     bool signs = message->kind == HM_MSG_join || message->kind == HM_MSG_keepalive;
     sender->requester = (struct hm_id){{0}};
-    sender->letter = NULL;
+    sender->endorsement = NULL;
     bool may_have_attachment =
-        hm_reader_left(in) > 0 && (signs || message->kind == HM_MSG_role_ask);
+        hm_reader_left(in) > 0 && (signs || message->kind == HM_MSG_role_call);
     if (!may_have_attachment || hm_message_decode(&next, &node->arena, attachment) != HM_OK ||
-        attachment->kind != (signs ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
+        attachment->kind != (signs ? HM_MSG_signed_endorsement : HM_MSG_call_origin)) {
         return true;
     }
     *in = next;
     if (signs) {
-        sender->letter = &attachment->signed_letter.letter;
+        sender->endorsement = &attachment->signed_endorsement.endorsement;
     } else if (hm_permissions_is_control(node, &sender->peer.id)) {
-        sender->requester = attachment->asked_by.asker;
+        sender->requester = attachment->call_origin.requester;
     } else if (hm_peers_is_control(node, &sender->peer.id)) {
         return false;
     }
@@ -734,8 +734,8 @@ static bool receive_message(struct hm_node *node, const struct frame *frame,
                             const struct hm_sender *sender, const struct hm_message *message)
 {
     /* A frame with this node's own id is an echo, or comes from a clone of this machine. */
-    if (hm_id_equal(&sender->peer.id, &node->id) && message->kind != HM_MSG_moved_ask &&
-        message->kind != HM_MSG_moved_tell) {
+    if (hm_id_equal(&sender->peer.id, &node->id) && message->kind != HM_MSG_moved_query &&
+        message->kind != HM_MSG_moved_reply) {
         count_denial(node);
         return false;
     }
@@ -750,7 +750,7 @@ static bool receive_message(struct hm_node *node, const struct frame *frame,
         dispatch_message(node, sender, message);
         break;
     case HM_INBOUND_LIVENESS_ONLY:
-        hear_other_generation(node, sender, message);
+        handle_other_generation(node, sender, message);
         break;
     case HM_INBOUND_OUT_OF_SCOPE:
         node->denied++;

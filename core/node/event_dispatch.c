@@ -30,7 +30,7 @@ static void refresh_host(struct hm_node *node, const struct hm_id *host)
 
 /* Notifies the modules of a committed host config. If the config was pushed earlier, no DNS
  * response changes, but the serial of the DNS zones does. */
-static void tell_record(struct hm_node *node, const struct hm_id *host)
+static void notify_record(struct hm_node *node, const struct hm_id *host)
 {
     hm_modules_catalog_changed(node,
                                &(struct hm_change_note){.kind = HM_CHANGE_RECORD,
@@ -44,7 +44,7 @@ static void brake_changed(struct hm_node *node, const struct hm_change *change)
     struct hm_id host;
     if (hm_name_is(&change->scope, HM_SCOPE_BRAKED) &&
         hm_id_parse((const char *)change->key.data, change->key.size, &host)) {
-        hm_lite_leases_braked(&node->keeper, &host, change->present);
+        hm_lite_leases_braked(&node->lite_leases, &host, change->present);
         refresh_host(node, &host);
     }
 }
@@ -116,19 +116,19 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
         break;
     case HM_MSG_host_changed:
         refresh_host(node, &body.host_changed.state.host);
-        tell_record(node, &body.host_changed.state.host);
+        notify_record(node, &body.host_changed.state.host);
         break;
     case HM_MSG_host_removed:
         refresh_host(node, &body.host_removed.host);
-        tell_record(node, &body.host_removed.host);
+        notify_record(node, &body.host_removed.host);
         break;
     case HM_MSG_lite_kept:
         hm_lite_hosts_on_event(node, &body);
-        tell_record(node, &body.lite_kept.lite.id);
+        notify_record(node, &body.lite_kept.lite.id);
         break;
     case HM_MSG_lite_gone:
         hm_lite_hosts_on_event(node, &body);
-        tell_record(node, &body.lite_gone.id);
+        notify_record(node, &body.lite_gone.id);
         break;
     case HM_MSG_epoch_raised:
         if (node->phase == HM_PHASE_MEMBER && hm_initial_sync_is_done(node)) {

@@ -35,7 +35,7 @@ const char *hm_health_phase_text(const struct hm_node *node)
                    ? "joining; no node listed under `join` has responded yet. A dual-stack node is "
                      "reachable only over IPv4 unless its `advertise` setting is an IPv6 address"
                    : "joining; no node listed under `join` has responded yet";
-    case HM_PHASE_FOUNDING:
+    case HM_PHASE_BOOTSTRAPPING:
         return "bootstrapping a cluster";
     case HM_PHASE_MEMBER:
         return hm_node_is_ready(node) ? "ready" : "member, not ready";
@@ -95,14 +95,14 @@ static const char *without_disk(const struct hm_node *node)
     if (!node->control.raft) {
         return "recent changes would be lost in a restart";
     }
-    bool is_journal = !hm_data_files_are_kept(node) || hm_logs_disk_failed(node->control.logs);
+    bool is_journal = !hm_data_files_are_durable(node) || hm_logs_disk_failed(node->control.logs);
     return is_journal ? "the node cannot vote or lead"
                       : "the journal cannot be compacted and keeps growing";
 }
 
 /* Writes `begin`, followed by the claim of a conflicting control plane. Returns false if there
  * is no claim. */
-static bool tell_of_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
+static bool describe_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
     char what[192] = "leads this cluster with different voters: either that node or this node was "
@@ -133,13 +133,13 @@ static bool tell_of_claim(const struct hm_node *node, const char *begin, char *t
 
 /* Writes the summary of a healthy node. `suspects` of the `count` monitored nodes are
  * unresponsive. */
-static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t count, char *text,
-                                   size_t size)
+static enum hm_status describe_healthy(struct hm_node *node, size_t suspects, size_t count,
+                                       char *text, size_t size)
 {
     size_t kept = hm_health_braked_hosts(node);
     char lost[400];
     if (hm_split_brain_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
-        tell_of_claim(node, "healthy, but", text, size)) {
+        describe_claim(node, "healthy, but", text, size)) {
         return HM_OK;
     }
     if (kept) {
@@ -172,7 +172,7 @@ static size_t count_suspects(struct hm_node *node, const struct hm_peer *subject
     return suspects;
 }
 
-enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
+enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t size)
 {
     const char *role = hm_required_roles_missing(node);
     struct hm_peer subjects[HM_RINGS_MAX];
@@ -221,7 +221,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         return HM_NOT_READY;
     }
     if (node->control.raft && !hm_raft_has_quorum(node->control.raft, node->now)) {
-        if (!tell_of_claim(node, "degraded:", text, size)) {
+        if (!describe_claim(node, "degraded:", text, size)) {
             snprintf(text, size,
                      "degraded: the control plane has no quorum; nodes cannot join or be removed, "
                      "and the last known state is still served");
@@ -253,7 +253,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         return HM_NOT_READY;
     }
     if (!hm_node_is_ready(node) || (node->catalog && !hm_initial_sync_knows_state(node))) {
-        if (!tell_of_claim(node, "not ready:", text, size)) {
+        if (!describe_claim(node, "not ready:", text, size)) {
             snprintf(text, size, "not ready: the service catalog is still loading");
         }
         return HM_NOT_READY;
@@ -271,5 +271,5 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
                  count);
         return HM_NOT_READY;
     }
-    return tell_healthy(node, suspects, count, text, size);
+    return describe_healthy(node, suspects, count, text, size);
 }

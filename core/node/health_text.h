@@ -1,4 +1,4 @@
-/* The node's health summary. hm_node_verdict() is declared in core/node/node.h. */
+/* The node's health summary. hm_node_health_summary() is declared in core/node/node.h. */
 #pragma once
 
 #include "core/node/runtime/node_struct.h"

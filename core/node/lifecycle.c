@@ -104,7 +104,7 @@ void hm_node_stop(struct hm_node *node, hm_ms now)
     hm_io_queue_log(node, HM_LOG_INFO, "stopping", "name=%s", node->config.name.text);
     bool is_member = node->phase == HM_PHASE_MEMBER;
     if (is_member) {
-        hm_data_keep_identity(node); /* includes the addresses to contact after the restart */
+        hm_data_save_identity(node); /* includes the addresses to contact after the restart */
         hm_state_cache_write(node);
         hm_membership_notify_stopping(node);
         if (node->control.raft) {
@@ -134,7 +134,7 @@ static bool has_moved(const struct hm_node *node)
 
 /* Leaves phase IDENTIFYING to bootstrap, join or resume as a member. The identity is durable at
  * this point, so no later start can reuse the boot number. */
-static void identified(struct hm_node *node)
+static void end_identifying(struct hm_node *node)
 {
     const struct hm_control *control = &node->control;
     bool has_log = control->raft && (hm_raft_last_index(control->raft) > 0 ||
@@ -194,13 +194,13 @@ static bool goes_on_unkept(const struct hm_node *node)
  * without them. */
 static bool may_go_on(struct hm_node *node)
 {
-    if (hm_data_files_are_kept(node)) {
+    if (hm_data_files_are_durable(node)) {
         return true;
     }
     if (!goes_on_unkept(node)) {
         return false;
     }
-    if (!node->boot_is_kept) {
+    if (!node->boot_is_durable) {
         hm_io_queue_log(node, HM_LOG_WARN, "running without persistence",
                         "reason=\"%s\" consequence=\"recent changes would be lost in a restart\"",
                         hm_status_text(node->disk_failure));
@@ -212,21 +212,21 @@ static void step_phase(struct hm_node *node)
 {
     bool waits = node->phase == HM_PHASE_IDENTIFYING || node->phase == HM_PHASE_ADOPTING;
     bool goes_on = waits && may_go_on(node);
-    node->boot_is_kept = node->boot_is_kept || goes_on || hm_data_files_are_kept(node);
+    node->boot_is_durable = node->boot_is_durable || goes_on || hm_data_files_are_durable(node);
     if (node->phase == HM_PHASE_IDENTIFYING && goes_on) {
-        identified(node);
+        end_identifying(node);
     } else if (node->phase == HM_PHASE_ADOPTING && goes_on) {
         hm_joining_become_member(node);
         hm_local_services_republish(node);
     }
     bool ends = node->phase == HM_PHASE_STOPPING || node->phase == HM_PHASE_LEAVING;
     bool may_stop = ends && node->now >= node->stop_at && !hm_data_copy_is_in_flight(node);
-    if (may_stop && (hm_data_files_are_kept(node) || gives_up_files(node))) {
+    if (may_stop && (hm_data_files_are_durable(node) || gives_up_files(node))) {
         hm_phase_enter(node, HM_PHASE_STOPPED, "done");
     }
 }
 
-static void pump(struct hm_node *node)
+static void pump_node(struct hm_node *node)
 {
     if (node->phase == HM_PHASE_NEW) {
         return;
@@ -246,7 +246,7 @@ bool hm_node_output(struct hm_node *node, struct hm_io_action *out)
     }
     if (node->fed) {
         node->fed = false;
-        pump(node);
+        pump_node(node);
     }
     return hm_io_queue_next(node, out);
 }

@@ -25,41 +25,41 @@ struct hm_metering {
     uint64_t events[EVENT_KINDS]; /* events since startup, by kind */
 };
 
-typedef void teller(struct hm_node *node, const struct hm_metric *metric);
+typedef void reporter(struct hm_node *node, const struct hm_metric *metric);
 
 struct row {
     struct hm_metric metric;
-    teller *tell;
+    reporter *tell;
 };
 
 /* ---- adding samples ---- */
 
-static void tell_value(struct hm_node *node, const struct hm_metric *metric, uint64_t value)
+static void report_value(struct hm_node *node, const struct hm_metric *metric, uint64_t value)
 {
     hm_metrics_add(node->metering->reply, metric, NULL, 0, value);
 }
 
-static void tell_by(struct hm_node *node, const struct hm_metric *metric, const char *label,
-                    const char *which, uint64_t value)
+static void report_labeled(struct hm_node *node, const struct hm_metric *metric, const char *label,
+                           const char *which, uint64_t value)
 {
     hm_metrics_add(node->metering->reply, metric, &(struct hm_metric_label){label, which}, 1,
                    value);
 }
 
-static void tell_counter(struct hm_node *node, const struct hm_metric *metric, const char *label,
-                         const char *which, const char *name)
+static void report_counter(struct hm_node *node, const struct hm_metric *metric, const char *label,
+                           const char *which, const char *name)
 {
-    tell_by(node, metric, label, which, hm_control_status_counter(node, name));
+    report_labeled(node, metric, label, which, hm_control_status_counter(node, name));
 }
 
 /* ---- the node ---- */
 
-static void tell_build(struct hm_node *node, const struct hm_metric *metric)
+static void report_build(struct hm_node *node, const struct hm_metric *metric)
 {
-    tell_by(node, metric, "version", HM_VERSION, 1);
+    report_labeled(node, metric, "version", HM_VERSION, 1);
 }
 
-static void tell_node(struct hm_node *node, const struct hm_metric *metric)
+static void report_node(struct hm_node *node, const struct hm_metric *metric)
 {
     char cluster[17];
     HM_LOCAL(hm_buf, roles);
@@ -74,26 +74,26 @@ static void tell_node(struct hm_node *node, const struct hm_metric *metric)
     hm_metrics_add(node->metering->reply, metric, labels, HM_COUNT(labels), 1);
 }
 
-static void tell_syncs(struct hm_node *node, const struct hm_metric *metric)
+static void report_syncs(struct hm_node *node, const struct hm_metric *metric)
 {
     if (node->config.syncs && node->config.syncs->counts) {
         hm_metrics_add_histogram(node->metering->reply, metric, NULL, 0, node->config.syncs);
     }
 }
 
-static void tell_frames(struct hm_node *node, const struct hm_metric *metric)
+static void report_frames(struct hm_node *node, const struct hm_metric *metric)
 {
-    tell_counter(node, metric, "direction", "in", "net.frames_in");
-    tell_counter(node, metric, "direction", "out", "net.frames_out");
+    report_counter(node, metric, "direction", "in", "net.frames_in");
+    report_counter(node, metric, "direction", "out", "net.frames_out");
 }
 
-static void tell_bytes(struct hm_node *node, const struct hm_metric *metric)
+static void report_bytes(struct hm_node *node, const struct hm_metric *metric)
 {
-    tell_counter(node, metric, "direction", "in", "net.bytes_in");
-    tell_counter(node, metric, "direction", "out", "net.bytes_out");
+    report_counter(node, metric, "direction", "in", "net.bytes_in");
+    report_counter(node, metric, "direction", "out", "net.bytes_out");
 }
 
-static void tell_dropped(struct hm_node *node, const struct hm_metric *metric)
+static void report_dropped(struct hm_node *node, const struct hm_metric *metric)
 {
     static const char *const reasons[][2] = {
         {"unsealed", "net.unsealed"},    {"unknown", "net.unknown"},
@@ -103,16 +103,16 @@ static void tell_dropped(struct hm_node *node, const struct hm_metric *metric)
         {"command", "socket.malformed"},
     };
     for (size_t i = 0; i < HM_COUNT(reasons); i++) {
-        tell_counter(node, metric, "reason", reasons[i][0], reasons[i][1]);
+        report_counter(node, metric, "reason", reasons[i][0], reasons[i][1]);
     }
-    tell_by(node, metric, "reason", "message", node->dropped);
+    report_labeled(node, metric, "reason", "message", node->dropped);
 }
 
 /* ---- the cluster ---- */
 
 /* Counts members by state. Members that this node does not monitor are counted as alive, because
  * failed members are soon removed. */
-static void tell_members(struct hm_node *node, const struct hm_metric *metric)
+static void report_members(struct hm_node *node, const struct hm_metric *metric)
 {
     const struct hm_members *members = &node->view->members;
     uint64_t suspect = 0;
@@ -127,9 +127,9 @@ static void tell_members(struct hm_node *node, const struct hm_metric *metric)
     if (members->count == 0) {
         return; /* this node has not joined yet */
     }
-    tell_by(node, metric, "state", "alive", total - others);
-    tell_by(node, metric, "state", "suspect", suspect);
-    tell_by(node, metric, "state", "stopping", stopping);
+    report_labeled(node, metric, "state", "alive", total - others);
+    report_labeled(node, metric, "state", "suspect", suspect);
+    report_labeled(node, metric, "state", "stopping", stopping);
 }
 
 /* Returns the counter for an event kind, or NULL if the kind is not counted. */
@@ -139,13 +139,13 @@ static uint64_t *count_of(struct hm_node *node, enum hm_message_kind kind)
     return at < EVENT_KINDS ? &node->metering->events[at] : NULL;
 }
 
-static void tell_events(struct hm_node *node, const struct hm_metric *metric)
+static void report_events(struct hm_node *node, const struct hm_metric *metric)
 {
     for (enum hm_message_kind kind = HM_MSG_NONE;
          (kind = hm_message_kind_after(kind)) != HM_MSG_NONE;) {
         const uint64_t *count = count_of(node, kind);
         if (count && hm_message_class(kind) == HM_CLASS_EVENT) {
-            tell_by(node, metric, "kind", hm_message_name(kind), *count);
+            report_labeled(node, metric, "kind", hm_message_name(kind), *count);
         }
     }
 }
@@ -168,7 +168,7 @@ static const char *label_of_voter(const struct hm_node *node, const struct hm_co
 }
 
 /* Adds two samples for each voter whose progress is known. Only the leader knows the progress. */
-static void tell_voters(struct hm_node *node)
+static void report_voters(struct hm_node *node)
 {
     static const struct hm_metric up = {
         "hivemind_control_voter_up",
@@ -185,8 +185,8 @@ static void tell_voters(struct hm_node *node)
         described[i] = hm_control_status_voter(node, &voters[i]);
         if (described[i].voting && described[i].known) {
             const char *voter = label_of_voter(node, described, i, id);
-            tell_by(node, &up, "voter", voter, described[i].heard);
-            tell_by(node, &lag, "voter", voter, described[i].lag);
+            report_labeled(node, &up, "voter", voter, described[i].heard);
+            report_labeled(node, &lag, "voter", voter, described[i].lag);
         }
     }
 }
@@ -194,21 +194,23 @@ static void tell_voters(struct hm_node *node)
 /* ---- the table ---- */
 
 static const struct row rows[] = {
-    {{"hivemind_build_info", "Version of the running release", HM_METRIC_GAUGE, 0}, tell_build},
-    {{"hivemind_node_info", "Name, roles and cluster of the node", HM_METRIC_GAUGE, 0}, tell_node},
+    {{"hivemind_build_info", "Version of the running release", HM_METRIC_GAUGE, 0}, report_build},
+    {{"hivemind_node_info", "Name, roles and cluster of the node", HM_METRIC_GAUGE, 0},
+     report_node},
     {{"hivemind_disk_sync_seconds", "Duration of disk syncs in the data directory",
       HM_METRIC_HISTOGRAM, 6},
-     tell_syncs},
+     report_syncs},
     {{"hivemind_network_frames_total", "Encrypted frames received and sent", HM_METRIC_COUNTER, 0},
-     tell_frames},
-    {{"hivemind_network_bytes_total", "Bytes received and sent", HM_METRIC_COUNTER, 0}, tell_bytes},
+     report_frames},
+    {{"hivemind_network_bytes_total", "Bytes received and sent", HM_METRIC_COUNTER, 0},
+     report_bytes},
     {{"hivemind_dropped_frames_total", "Received frames that were dropped, by reason",
       HM_METRIC_COUNTER, 0},
-     tell_dropped},
+     report_dropped},
     {{"hivemind_members", "Cluster members, as seen by this node", HM_METRIC_GAUGE, 0},
-     tell_members},
+     report_members},
     {{"hivemind_events_total", "Events seen since the node started", HM_METRIC_COUNTER, 0},
-     tell_events},
+     report_events},
 };
 
 /* A gauge with a single value and no labels. */
@@ -219,20 +221,21 @@ struct number {
     uint8_t decimals;
 };
 
-static void tell_numbers(struct hm_node *node, const struct number *numbers, size_t count)
+static void report_numbers(struct hm_node *node, const struct number *numbers, size_t count)
 {
     HM_EACH(numbers, count, one) {
-        tell_value(node, &(struct hm_metric){one->name, one->help, HM_METRIC_GAUGE, one->decimals},
-                   one->value);
+        report_value(node,
+                     &(struct hm_metric){one->name, one->help, HM_METRIC_GAUGE, one->decimals},
+                     one->value);
     }
 }
 
-static void tell_node_numbers(struct hm_node *node)
+static void report_node_numbers(struct hm_node *node)
 {
     char text[512];
     const struct number numbers[] = {
         {"hivemind_healthy", "Whether `hivemind status` reports the node as healthy",
-         hm_node_verdict(node, text, sizeof text) == HM_OK, 0},
+         hm_node_health_summary(node, text, sizeof text) == HM_OK, 0},
         {"hivemind_memory_bytes", "Memory used by the process",
          hm_control_status_counter(node, HM_NODE_MEMORY), 0},
         {"hivemind_event_loop_stall_max_seconds", "Longest time that the event loop was blocked",
@@ -249,10 +252,10 @@ static void tell_node_numbers(struct hm_node *node)
          "Failed hosts whose instances the removal brake keeps in service",
          hm_health_braked_hosts(node), 0},
     };
-    tell_numbers(node, numbers, HM_COUNT(numbers) - !node->carries_state);
+    report_numbers(node, numbers, HM_COUNT(numbers) - !node->carries_state);
 }
 
-static void tell_control_numbers(struct hm_node *node)
+static void report_control_numbers(struct hm_node *node)
 {
     const struct hm_raft *raft = node->control.raft;
     const struct number numbers[] = {
@@ -269,11 +272,11 @@ static void tell_control_numbers(struct hm_node *node)
         {"hivemind_control_journal_bytes", "Size of the journal of all logs",
          hm_logs_journal_bytes(node->control.logs), 0},
     };
-    tell_numbers(node, numbers, HM_COUNT(numbers));
+    report_numbers(node, numbers, HM_COUNT(numbers));
 }
 
 /* Adds three metrics about services and instances, from one pass over the catalog. */
-static void tell_services(struct hm_node *node)
+static void report_services(struct hm_node *node)
 {
     static const struct hm_metric services = {
         "hivemind_services",
@@ -287,13 +290,13 @@ static void tell_services(struct hm_node *node)
     const struct hm_name *names[DOWN_MAX];
     struct hm_service_counts_tally tally = {.down = names, .down_max = DOWN_MAX};
     hm_service_counts_tally(node->catalog, node->now + node->wall_offset, &tally);
-    tell_by(node, &services, "state", "up", tally.services - tally.services_down);
-    tell_by(node, &services, "state", "down", tally.services_down);
+    report_labeled(node, &services, "state", "up", tally.services - tally.services_down);
+    report_labeled(node, &services, "state", "down", tally.services_down);
     for (size_t i = 0; i < HM_INSTANCE_STATES; i++) {
-        tell_by(node, &instances, "state", hm_instance_state_names[i], tally.instances[i]);
+        report_labeled(node, &instances, "state", hm_instance_state_names[i], tally.instances[i]);
     }
     for (size_t i = 0; i < DOWN_MAX && i < tally.services_down; i++) {
-        tell_by(node, &down, "service", tally.down[i]->text, 1);
+        report_labeled(node, &down, "service", tally.down[i]->text, 1);
     }
 }
 
@@ -307,16 +310,16 @@ void hm_metrics_on_query(struct hm_node *node, const struct hm_request *request)
     for (size_t i = 0; i < HM_COUNT(rows); i++) {
         rows[i].tell(node, &rows[i].metric);
     }
-    tell_node_numbers(node);
+    report_node_numbers(node);
     if (node->control.raft) {
-        tell_control_numbers(node);
-        tell_voters(node);
+        report_control_numbers(node);
+        report_voters(node);
     }
     if (node->catalog && hm_initial_sync_knows_state(node)) {
-        tell_services(node);
+        report_services(node);
     }
     HM_MODULES_NOTIFY(node, metrics);
-    tell_value(node, &left_out, metrics.left_out);
+    report_value(node, &left_out, metrics.left_out);
     struct hm_message reply = hm_metrics_reply(&metrics);
     /* Names come from other nodes, and may contain control characters. */
     hm_message_make_plain(&reply, &metrics.arena);
@@ -353,4 +356,4 @@ void hm_module_histogram(struct hm_module_ctx *ctx, const struct hm_metric *metr
     }
 }
 
-const struct hm_subsystem hm_part_metering = {.size = sizeof(struct hm_metering)};
+const struct hm_subsystem hm_subsystem_metering = {.size = sizeof(struct hm_metering)};

@@ -20,7 +20,7 @@ SAME(hm_module_member, addr, hm_member, addr);
 SAME(hm_module_member, roles, hm_member, roles);
 SAME(hm_module_member, role_count, hm_member, roles_count);
 
-static const struct hm_module_member *shown(const struct hm_member *member)
+static const struct hm_module_member *to_public_view(const struct hm_member *member)
 {
     return (const struct hm_module_member *)(const void *)member;
 }
@@ -40,14 +40,14 @@ uint64_t hm_module_member_count(const struct hm_module_ctx *ctx)
 const struct hm_module_member *hm_module_find_member(const struct hm_module_ctx *ctx,
                                                      const struct hm_id *id)
 {
-    return shown(hm_members_find(&ctx->node->view->members, id));
+    return to_public_view(hm_members_find(&ctx->node->view->members, id));
 }
 
 const struct hm_module_member *hm_module_next_member(const struct hm_module_ctx *ctx,
                                                      size_t *cursor)
 {
     const struct hm_members *members = &ctx->node->view->members;
-    return *cursor < members->count ? shown(members->items[(*cursor)++]) : NULL;
+    return *cursor < members->count ? to_public_view(members->items[(*cursor)++]) : NULL;
 }
 
 static bool kind_of(const struct hm_message *body, enum hm_module_event_kind *out)
@@ -76,21 +76,22 @@ static bool kind_of(const struct hm_message *body, enum hm_module_event_kind *ou
 void hm_modules_run_event(struct hm_node *node, const struct hm_event *event,
                           const struct hm_message *body)
 {
-    struct hm_module_event told = {
-        .index = event->index, .time_ms = event->time_ms, .member = shown(hm_event_member(body))};
+    struct hm_module_event reported = {.index = event->index,
+                                       .time_ms = event->time_ms,
+                                       .member = to_public_view(hm_event_member(body))};
     struct hm_module_member started = {0};
-    if (!kind_of(body, &told.kind)) {
+    if (!kind_of(body, &reported.kind)) {
         return;
     }
     if (body->kind == HM_MSG_member_started) {
         started.id = body->member_started.id;
         started.name = body->member_started.name;
-        told.member = &started;
+        reported.member = &started;
     } else if (body->kind == HM_MSG_user_event) {
-        told.name = body->user_event.name;
-        told.data = body->user_event.data;
+        reported.name = body->user_event.name;
+        reported.data = body->user_event.data;
     }
-    HM_MODULES_NOTIFY(node, event, &told);
+    HM_MODULES_NOTIFY(node, event, &reported);
 }
 
 /* ---- the catalog ---- */
@@ -199,13 +200,13 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
 bool hm_module_committed_host(const struct hm_module_ctx *ctx, struct hm_bytes key,
                               hm_module_host_visitor *see, void *context)
 {
-    return hm_module_hosts_see_committed(ctx->node->view, key, see, context);
+    return hm_module_hosts_visit_committed(ctx->node->view, key, see, context);
 }
 
 void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
                                void *context)
 {
-    hm_module_hosts_see_all_committed(ctx->node->view, see, context);
+    hm_module_hosts_visit_all_committed(ctx->node->view, see, context);
 }
 
 const struct hm_records *hm_module_records(const struct hm_module_ctx *ctx)

@@ -29,7 +29,7 @@ const struct hm_name *hm_request_subject(const struct hm_request *request)
     case HM_MSG_join:
         return &message->join.member.name;
     case HM_MSG_announce:
-    case HM_MSG_take:
+    case HM_MSG_takeover:
     case HM_MSG_withdraw:
     case HM_MSG_drain:
     case HM_MSG_change_instance:
@@ -45,7 +45,7 @@ bool hm_request_changes(const struct hm_request *request)
     case HM_MSG_join:
     case HM_MSG_leave:
     case HM_MSG_announce:
-    case HM_MSG_take:
+    case HM_MSG_takeover:
     case HM_MSG_withdraw:
     case HM_MSG_drain:
     case HM_MSG_host_extension_request:

@@ -32,7 +32,7 @@
 #define DENIED_LATELY_MS 3000u
 
 /* The fields of the status response that is being built. A zeroed struct is empty. */
-struct hm_facts {
+struct hm_status_fields {
     struct hm_pair *items;
     size_t count;
     size_t left_out;
@@ -185,8 +185,8 @@ void hm_modules_catalog_changed(void *context, const struct hm_change_note *note
 
 /* Offers a request to the modules of one kind, until a module returns something other than
  * `status`. */
-static enum hm_status offer(struct hm_node *node, const struct hm_request *request,
-                            enum hm_module_kind kind, enum hm_status status)
+static enum hm_status offer_to_modules(struct hm_node *node, const struct hm_request *request,
+                                       enum hm_module_kind kind, enum hm_status status)
 {
     enum hm_status answer = status;
     for (size_t i = 0; i < node->config.module_count && answer == status; i++) {
@@ -200,16 +200,16 @@ static enum hm_status offer(struct hm_node *node, const struct hm_request *reque
 
 enum hm_status hm_modules_run_chain(struct hm_node *node, const struct hm_request *request)
 {
-    return offer(node, request, HM_MODULE_MIDDLEWARE, HM_OK);
+    return offer_to_modules(node, request, HM_MODULE_MIDDLEWARE, HM_OK);
 }
 
 enum hm_status hm_modules_offer_request(struct hm_node *node, const struct hm_request *request)
 {
-    struct hm_role_ask ask;
-    if (hm_role_request_unwrap(request->message, &ask)) {
-        return hm_role_messages_offer(node, request, &ask);
+    struct hm_role_call parameters;
+    if (hm_role_request_unwrap(request->message, &parameters)) {
+        return hm_role_messages_offer(node, request, &parameters);
     }
-    return offer(node, request, HM_MODULE_ROLE, HM_NOT_FOUND);
+    return offer_to_modules(node, request, HM_MODULE_ROLE, HM_NOT_FOUND);
 }
 
 void hm_modules_config_submitted(struct hm_node *node, const struct hm_call *,
@@ -324,7 +324,7 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
     hm_io_queue_log(ctx->node, level, event, "module=%s %s", ctx->module->name, rest);
 }
 
-static bool matters(struct hm_bytes key)
+static bool is_important_field(struct hm_bytes key)
 {
     return hm_bytes_begin(key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING)) ||
            hm_bytes_equal(key, hm_bytes_of_text(HM_STATUS_FIELD_UNREPLICATED)) ||
@@ -336,21 +336,21 @@ void hm_modules_add_status_field(struct hm_node *node, const char *key, const ch
 {
     HM_LOCAL(hm_buf, value);
     char text[512];
-    struct hm_facts *facts = node->facts;
-    size_t place = facts->count;
-    if (facts->count == HM_STATUS_FIELDS_MAX) {
-        facts->left_out++;
+    struct hm_status_fields *details = node->status_fields;
+    size_t place = details->count;
+    if (details->count == HM_STATUS_FIELDS_MAX) {
+        details->left_out++;
         /* A failure, or a field about data that exists only on this node, displaces a less
          * important field. */
-        while (place > 0 && matters(facts->items[place - 1].key)) {
+        while (place > 0 && is_important_field(details->items[place - 1].key)) {
             place--;
         }
-        if (place == 0 || !matters(hm_bytes_of_text(key))) {
+        if (place == 0 || !is_important_field(hm_bytes_of_text(key))) {
             return;
         }
-        hm_bytes_free(facts->items[place - 1].key);
-        hm_bytes_free(facts->items[place - 1].value);
-        facts->items[place - 1] = facts->items[--facts->count];
+        hm_bytes_free(details->items[place - 1].key);
+        hm_bytes_free(details->items[place - 1].value);
+        details->items[place - 1] = details->items[--details->count];
     }
     if (hm_bytes_begin(hm_bytes_of_text(key), hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
         hm_text_put_finding(&value, format, arguments);
@@ -358,7 +358,7 @@ void hm_modules_add_status_field(struct hm_node *node, const char *key, const ch
         vsnprintf(text, sizeof text, format, arguments);
         hm_buf_append_text(&value, text);
     }
-    HM_APPEND(node->facts->items, node->facts->count) = (struct hm_pair){
+    HM_APPEND(node->status_fields->items, node->status_fields->count) = (struct hm_pair){
         .key = hm_bytes_copy(hm_bytes_of_text(key)), .value = hm_bytes_copy(hm_buf_view(&value))};
 }
 
@@ -404,8 +404,8 @@ const struct hm_name *hm_module_roles(const struct hm_module_ctx *ctx, size_t *c
     return ctx->node->config.roles;
 }
 
-static void kept_name(const struct hm_module_ctx *ctx, const char *file,
-                      char out[HM_DISK_FILE_BYTES_MAX])
+static void saved_socket_name(const struct hm_module_ctx *ctx, const char *file,
+                              char out[HM_DISK_FILE_BYTES_MAX])
 {
     snprintf(out, HM_DISK_FILE_BYTES_MAX, "%s-%s", ctx->module->name, file);
 }
@@ -420,7 +420,7 @@ void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t
                              uint32_t timeout_ms)
 {
     char prefix[HM_DISK_FILE_BYTES_MAX];
-    kept_name(ctx, "", prefix);
+    saved_socket_name(ctx, "", prefix);
     hm_propagation_report_begin(ctx->node, token, (struct hm_version){ctx->node->boot, version},
                                 service, addr, hm_data_last_write(ctx->node, prefix), timeout_ms);
 }
@@ -463,14 +463,14 @@ void hm_module_reply_message(struct hm_module_ctx *ctx, uint64_t token, struct h
 void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
 {
     char name[HM_DISK_FILE_BYTES_MAX];
-    kept_name(ctx, file, name);
-    hm_data_keep_file(ctx->node, name, content);
+    saved_socket_name(ctx, file, name);
+    hm_data_save_file(ctx->node, name, content);
 }
 
 struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
 {
     char name[HM_DISK_FILE_BYTES_MAX];
-    kept_name(ctx, file, name);
+    saved_socket_name(ctx, file, name);
     const struct hm_disk_file *found =
         HM_FIND(ctx->node->kept, ctx->node->kept_count, kept, strcmp(kept->name, name) == 0);
     return found ? found->content : (struct hm_bytes){0};
@@ -483,37 +483,39 @@ const struct hm_module_io *hm_module_io(const struct hm_module_ctx *ctx)
 
 struct hm_pair *hm_modules_status_fields(const struct hm_node *node)
 {
-    return node->facts->items;
+    return node->status_fields->items;
 }
 
 size_t hm_modules_status_field_count(const struct hm_node *node)
 {
-    return node->facts->count;
+    return node->status_fields->count;
 }
 
 size_t hm_modules_omitted_field_count(const struct hm_node *node)
 {
-    return node->facts->left_out;
+    return node->status_fields->left_out;
 }
 
 void hm_modules_clear_status_fields(struct hm_node *node)
 {
-    for (size_t i = 0; i < node->facts->count; i++) {
-        hm_bytes_free(node->facts->items[i].key);
-        hm_bytes_free(node->facts->items[i].value);
+    for (size_t i = 0; i < node->status_fields->count; i++) {
+        hm_bytes_free(node->status_fields->items[i].key);
+        hm_bytes_free(node->status_fields->items[i].value);
     }
-    node->facts->count = 0;
-    node->facts->left_out = 0;
+    node->status_fields->count = 0;
+    node->status_fields->left_out = 0;
 }
 
-const struct hm_subsystem hm_part_modules = {.tick = tick_modules, .deadline = modules_deadline};
+const struct hm_subsystem hm_subsystem_modules = {.tick = tick_modules,
+                                                  .deadline = modules_deadline};
 
-static void free_facts(struct hm_node *node)
+static void free_status_fields(struct hm_node *node)
 {
-    hm_free(node->facts->items);
+    hm_free(node->status_fields->items);
 }
 
-const struct hm_subsystem hm_part_facts = {.size = sizeof(struct hm_facts), .fini = free_facts};
+const struct hm_subsystem hm_subsystem_status_fields = {.size = sizeof(struct hm_status_fields),
+                                                        .fini = free_status_fields};
 
 /* ---- the catalog as a part ---- */
 
@@ -534,7 +536,7 @@ static void free_catalog(struct hm_node *node)
     hm_catalog_free(node->catalog);
 }
 
-const struct hm_subsystem hm_part_catalog = {
+const struct hm_subsystem hm_subsystem_catalog = {
     .tick = tick_catalog,
     .deadline = catalog_deadline,
     .fini = free_catalog,

@@ -50,8 +50,8 @@ struct hm_node_counter {
 #define HM_NODE_FENCED_FILE    "fenced"
 #define HM_NODE_PROMISE_FILE   "promise"
 #define HM_NODE_BOOTSTRAP_FILE "founder"
-/* The seed of the node key, in the format of a cluster key; the message signed_letter with which
- * the node is admitted; and the trusted list. */
+/* The seed of the node key, in the format of a cluster key; the message signed_endorsement with
+ * which the node is admitted; and the trusted list. */
 #define HM_NODE_KEY_FILE         "node.key"
 #define HM_NODE_ENDORSEMENT_FILE "letter"
 #define HM_NODE_TRUSTED_FILE     "trusted"
@@ -142,8 +142,8 @@ enum hm_io_action_kind {
      * an explanation. systemd need not wait for the startup any longer. */
     HM_IO_ACTION_WAITING,
     /* Send `bytes` (one message) to a role of another cluster at `addr`, then call
-     * hm_node_cluster_answered(number). */
-    HM_IO_ACTION_ASK,
+     * hm_node_cluster_reply(number). */
+    HM_IO_ACTION_CLUSTER_REQUEST,
     HM_IO_ACTION_RESOLVE, /* resolve the names under `join` again, then call hm_node_set_join() */
     /* The result of hm_node_enroll() with this `number`. Send `bytes`, a message enroll_answer,
      * to the machine. If `status` is HM_OK, also send the cluster key. */
@@ -222,7 +222,7 @@ HM_MUST_USE enum hm_status hm_node_judge_receiver(const struct hm_node *node,
 /* Reports that processing input from `from` took `us` microseconds. When an address has used
  * half of the current second, requests from hosts at that address are dropped for the rest of
  * the second, so that other senders are not starved. */
-void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us);
+void hm_node_charge_time(struct hm_node *node, const struct hm_addr *from, uint64_t us);
 /* Like hm_node_receive(), for a datagram that is sealed only with the cluster key, which
  * authenticates no sender. Only keepalives of lite clients are accepted. */
 void hm_node_receive_unbound(struct hm_node *node, hm_ms now, const struct hm_addr *from,
@@ -240,7 +240,7 @@ void hm_node_stream_moves(struct hm_node *node, hm_ms now, const struct hm_addr 
 void hm_node_refused(struct hm_node *node, hm_ms now, const struct hm_addr *addr);
 /* Writes the node's health summary to `text`, as in `hivemind status`. Returns HM_OK if the node
  * is healthy. */
-enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size);
+enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t size);
 
 /* Delivers one message from the control socket. Responses are returned as HM_IO_ACTION_REPLY for
  * `connection`. */
@@ -253,12 +253,12 @@ void hm_node_control_owner(struct hm_node *node, hm_ms now, uint64_t connection,
 /* Delivers a request from another cluster, received on a stream `connection` that is sealed with
  * the federation key. Only role requests that admit other clusters are handled. The response is an
  * HM_IO_ACTION_REPLY whose connection has the bit HM_NODE_OTHER_CLUSTER set. */
-void hm_node_cluster_asked(struct hm_node *node, hm_ms now, uint64_t connection,
+void hm_node_cluster_request(struct hm_node *node, hm_ms now, uint64_t connection,
+                             struct hm_bytes message);
+/* Delivers the response to the HM_IO_ACTION_CLUSTER_REQUEST with this number. `message` is ignored
+ * unless `status` is HM_OK. */
+void hm_node_cluster_reply(struct hm_node *node, hm_ms now, uint64_t number, enum hm_status status,
                            struct hm_bytes message);
-/* Delivers the response to the HM_IO_ACTION_ASK with this number. `message` is ignored unless
- * `status` is HM_OK. */
-void hm_node_cluster_answered(struct hm_node *node, hm_ms now, uint64_t number,
-                              enum hm_status status, struct hm_bytes message);
 /* Enrolls a machine that has a join token but no cluster key. `request` is a message
  * request_shown_token; the leader verifies the token's signature. Completes within a few
  * seconds, with an HM_IO_ACTION_ENROLLED for `number`. */
@@ -286,7 +286,8 @@ void hm_node_reload(struct hm_node *node, hm_ms now, const struct hm_conf_node *
  * Initially all levels are logged. */
 void hm_node_set_log_level(struct hm_node *node, enum hm_log_level level);
 /* Reports a problem that the adapter has found, for example that the machine has lost the node's
- * address. Copies the text. hm_node_verdict() returns the problem until it is cleared with NULL. */
+ * address. Copies the text. hm_node_health_summary() returns the problem until it is cleared with
+ * NULL. */
 void hm_node_set_trouble(struct hm_node *node, const char *trouble);
 /* Updates the addresses of `join` after its names were resolved again. A name can have several
  * addresses, so `entries` gives the index of the name for each address. `missing` is the number

@@ -40,8 +40,8 @@
 
 /* ---- status ---- */
 
-__attribute__((format(printf, 3, 4))) static void fact(struct hm_node *node, const char *key,
-                                                       const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void add_field(struct hm_node *node, const char *key,
+                                                            const char *format, ...)
 {
     va_list arguments;
     va_start(arguments, format);
@@ -51,7 +51,7 @@ __attribute__((format(printf, 3, 4))) static void fact(struct hm_node *node, con
 
 /* The feature level increases only after the last member has been upgraded. Until then, the
  * status lists the members with older releases. */
-static void feature_facts(struct hm_node *node)
+static void add_feature_fields(struct hm_node *node)
 {
     const struct hm_members *members = &node->view->members;
     uint32_t level = hm_state_feature(node->control.state);
@@ -62,16 +62,16 @@ static void feature_facts(struct hm_node *node)
             hm_buf_printf(&names, "%s%s", older > 1 ? ", " : "", members->items[i]->name.text);
         }
     }
-    fact(node, "control.feature", "%u", level);
+    add_field(node, "control.feature", "%u", level);
     if (older > OLDER_NAMED_MAX) {
         hm_buf_printf(&names, " and %zu more", older - OLDER_NAMED_MAX);
     }
     if (older) {
-        fact(node, "control.older", "%s", hm_buf_text(&names));
+        add_field(node, "control.older", "%s", hm_buf_text(&names));
     }
 }
 
-static void control_facts(struct hm_node *node)
+static void add_control_fields(struct hm_node *node)
 {
     struct hm_raft *raft = node->control.raft;
     size_t count;
@@ -79,32 +79,34 @@ static void control_facts(struct hm_node *node)
     const struct hm_member *member = hm_members_find(&node->view->members, &leader);
     const struct hm_voter *voters = hm_raft_voters(raft, &count);
     size_t voting = HM_SUM(voters, count, voter, voter->voting);
-    fact(node, "control.leader", "%s", member ? member->name.text : "none");
-    fact(node, "control.term", "%llu", (unsigned long long)hm_raft_term(raft));
-    fact(node, "control.voters", "%zu", voting);
-    fact(node, "control.learners", "%zu", count - voting);
-    fact(node, "control.commit", "%llu", (unsigned long long)hm_raft_commit(raft));
-    fact(node, "control.snapshot", "%llu", (unsigned long long)hm_raft_snapshot_index(raft));
-    fact(node, "control.journal_bytes", "%llu",
-         (unsigned long long)hm_logs_journal_bytes(node->control.logs));
-    fact(node, "control.disk", "%s", hm_control_status_disk_text(node));
-    feature_facts(node);
+    add_field(node, "control.leader", "%s", member ? member->name.text : "none");
+    add_field(node, "control.term", "%llu", (unsigned long long)hm_raft_term(raft));
+    add_field(node, "control.voters", "%zu", voting);
+    add_field(node, "control.learners", "%zu", count - voting);
+    add_field(node, "control.commit", "%llu", (unsigned long long)hm_raft_commit(raft));
+    add_field(node, "control.snapshot", "%llu", (unsigned long long)hm_raft_snapshot_index(raft));
+    add_field(node, "control.journal_bytes", "%llu",
+              (unsigned long long)hm_logs_journal_bytes(node->control.logs));
+    add_field(node, "control.disk", "%s", hm_control_status_disk_text(node));
+    add_feature_fields(node);
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         char key[HM_NAME_MAX + 16];
         snprintf(key, sizeof key, "failing log %s", (*named)->name.text);
         const struct hm_raft *log = (*named)->upkeep.raft;
         if (hm_raft_abstains(log) && !hm_raft_has_quorum(log, node->now)) {
-            fact(node, key,
-                 "this machine's disk was rolled back, and the log has no leader; # %s: `hivemind "
-                 "help recovery`",
-                 hm_raft_is_sole_voter(log)
-                     ? "the log has no other voter"
-                     : "start the other voters of the log; if they are running, restart this node");
+            add_field(
+                node, key,
+                "this machine's disk was rolled back, and the log has no leader; # %s: `hivemind "
+                "help recovery`",
+                hm_raft_is_sole_voter(log)
+                    ? "the log has no other voter"
+                    : "start the other voters of the log; if they are running, restart this node");
         } else if (hm_generation_knows_log(node) && hm_named_logs_is_stuck(node, *named)) {
-            fact(node, key,
-                 "the log has no quorum, because its voters are offline or no longer have the "
-                 "log's role; # start the voters with that role. If they are permanently lost, see "
-                 "`hivemind help recovery`");
+            add_field(
+                node, key,
+                "the log has no quorum, because its voters are offline or no longer have the "
+                "log's role; # start the voters with that role. If they are permanently lost, see "
+                "`hivemind help recovery`");
         }
     }
     HM_LOCAL(hm_buf, fenced);
@@ -119,21 +121,21 @@ static void control_facts(struct hm_node *node)
         }
     }
     if (fenced.size) {
-        fact(node, "control.fenced", "%s: run `hivemind control rejoin` on each of these nodes",
-             hm_buf_text(&fenced));
+        add_field(node, "control.fenced",
+                  "%s: run `hivemind control rejoin` on each of these nodes", hm_buf_text(&fenced));
     }
 }
 
 /* Adds a counter of the adapter to the status, and a warning if the disk reserve is in use. */
-static void counter_facts(struct hm_node *node, const struct hm_node_counter *counter)
+static void add_counter_fields(struct hm_node *node, const struct hm_node_counter *counter)
 {
-    fact(node, counter->name, "%llu", (unsigned long long)*counter->value);
+    add_field(node, counter->name, "%llu", (unsigned long long)*counter->value);
     if (*counter->value && strcmp(counter->name, HM_NODE_RESERVE_USED) == 0) {
-        fact(node, "failing disk",
-             "the disk is full, and the log has used %u of its %u MiB of reserved space. The "
-             "reserve is restored when %u MiB are free; df -h /var/lib/hivemind",
-             (unsigned)((*counter->value + (1u << 20) - 1) >> 20), HM_DISK_RESERVE_BYTES >> 20,
-             4 * HM_DISK_RESERVE_BYTES >> 20);
+        add_field(node, "failing disk",
+                  "the disk is full, and the log has used %u of its %u MiB of reserved space. The "
+                  "reserve is restored when %u MiB are free; df -h /var/lib/hivemind",
+                  (unsigned)((*counter->value + (1u << 20) - 1) >> 20), HM_DISK_RESERVE_BYTES >> 20,
+                  4 * HM_DISK_RESERVE_BYTES >> 20);
     }
 }
 
@@ -141,57 +143,57 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
 {
     char text[1024];
     char addr[HM_ADDR_TEXT_BYTES];
-    enum hm_status status = hm_node_verdict(node, text, sizeof text);
-    fact(node, "name", "%s", node->config.name.text);
-    fact(node, "addr", "%s", hm_addr_format(&node->config.addr, addr));
-    fact(node, "release", "%s", HM_VERSION);
-    fact(node, "phase", "%s", hm_health_phase_text(node));
+    enum hm_status status = hm_node_health_summary(node, text, sizeof text);
+    add_field(node, "name", "%s", node->config.name.text);
+    add_field(node, "addr", "%s", hm_addr_format(&node->config.addr, addr));
+    add_field(node, "release", "%s", HM_VERSION);
+    add_field(node, "phase", "%s", hm_health_phase_text(node));
     if (node->phase == HM_PHASE_JOINING && hm_joining_obstacle(node)) {
-        fact(node, "joining.obstacle", "%s", hm_joining_obstacle(node));
+        add_field(node, "joining.obstacle", "%s", hm_joining_obstacle(node));
     }
     if (hm_joining_is_revoked(node)) {
-        fact(node, "joining.revoked", "yes");
+        add_field(node, "joining.revoked", "yes");
     }
-    char rival[512];
-    if (hm_split_brain_text(node, rival, sizeof rival)) {
-        fact(node, "conflicting_cluster", "%s", rival);
+    char conflicting_cluster[512];
+    if (hm_split_brain_text(node, conflicting_cluster, sizeof conflicting_cluster)) {
+        add_field(node, "conflicting_cluster", "%s", conflicting_cluster);
     }
-    fact(node, "cluster", "%016llx", (unsigned long long)node->cluster);
-    fact(node, "id", "%s", HM_ID_TEXT(&node->id));
-    fact(node, "node_key", "%s", HM_ID_TEXT(&hm_node_own_key(node)->id));
+    add_field(node, "cluster", "%016llx", (unsigned long long)node->cluster);
+    add_field(node, "id", "%s", HM_ID_TEXT(&node->id));
+    add_field(node, "node_key", "%s", HM_ID_TEXT(&hm_node_own_key(node)->id));
     if (node->is_control) {
-        fact(node, "root_key", "%s",
-             hm_root_key_is_set(hm_trust_root_key(node)) ? "present" : "missing");
+        add_field(node, "root_key", "%s",
+                  hm_root_key_is_set(hm_trust_root_key(node)) ? "present" : "missing");
     }
-    fact(node, "members", "%llu", (unsigned long long)node->view->total);
-    fact(node, "members.known", "%zu", node->view->members.count);
-    fact(node, "epoch", "%llu", (unsigned long long)node->view->epoch);
-    fact(node, "index", "%llu", (unsigned long long)node->view->index);
-    fact(node, "dropped", "%llu", (unsigned long long)node->dropped);
+    add_field(node, "members", "%llu", (unsigned long long)node->view->total);
+    add_field(node, "members.known", "%zu", node->view->members.count);
+    add_field(node, "epoch", "%llu", (unsigned long long)node->view->epoch);
+    add_field(node, "index", "%llu", (unsigned long long)node->view->index);
+    add_field(node, "dropped", "%llu", (unsigned long long)node->dropped);
     if (node->carries_state) {
-        fact(node, "removal_brake.hosts", "%zu", hm_health_braked_hosts(node));
+        add_field(node, "removal_brake.hosts", "%zu", hm_health_braked_hosts(node));
     }
     for (size_t i = 0; i < node->config.counter_count; i++) {
-        counter_facts(node, &node->config.counters[i]);
+        add_counter_fields(node, &node->config.counters[i]);
     }
-    if (node->keeper.leases) {
-        fact(node, "lite.leases", "%zu of %zu lite clients", node->keeper.leases,
-             node->keeper.count);
+    if (node->lite_leases.leases) {
+        add_field(node, "lite.leases", "%zu of %zu lite clients", node->lite_leases.leases,
+                  node->lite_leases.count);
     }
     if (node->control.raft) {
-        control_facts(node);
+        add_control_fields(node);
     }
     HM_MODULES_NOTIFY(node, status);
     hm_control_sides_report_status(node);
     if (hm_modules_omitted_field_count(node)) {
-        fact(node, HM_STATUS_FIELD_MORE, "%zu more details omitted",
-             hm_modules_omitted_field_count(node) + 1);
+        add_field(node, HM_STATUS_FIELD_MORE, "%zu more details omitted",
+                  hm_modules_omitted_field_count(node) + 1);
     }
     hm_incoming_answer(node, request->token,
                        &HM_MSG(status_reply, .status = (uint16_t)status,
                                .verdict = hm_bytes_of_text(text),
-                               .facts = hm_modules_status_fields(node),
-                               .facts_count = (uint32_t)hm_modules_status_field_count(node)));
+                               .details = hm_modules_status_fields(node),
+                               .details_count = (uint32_t)hm_modules_status_field_count(node)));
     hm_modules_clear_status_fields(node);
 }
 
@@ -214,11 +216,11 @@ static void add_word(char *words, size_t size, const char *word)
     snprintf(words + used, size - used, "%s%s", used ? "," : "", word);
 }
 
-static struct hm_bytes member_state(const struct hm_node *node, const struct hm_id *asker,
+static struct hm_bytes member_state(const struct hm_node *node, const struct hm_id *requester,
                                     const struct hm_member *member, struct hm_arena *arena)
 {
     char words[128] = "";
-    if (hm_id_equal(&member->id, asker)) {
+    if (hm_id_equal(&member->id, requester)) {
         add_word(words, sizeof words, "self");
     }
     if (node->control.raft) {
@@ -278,7 +280,7 @@ void hm_query_on_members_query(struct hm_node *node, const struct hm_request *re
     }
     /* "self" marks the node that the user queried, even if that node forwarded the query. */
     const struct hm_origin *origin = hm_incoming_origin(node, request->token);
-    struct hm_id asker = !origin || origin->local ? node->id : origin->peer.id;
+    struct hm_id requester = !origin || origin->local ? node->id : origin->peer.id;
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply =
         HM_MSG(members_reply, .epoch = node->view->epoch, .index = node->view->index);
@@ -288,7 +290,7 @@ void hm_query_on_members_query(struct hm_node *node, const struct hm_request *re
         const struct hm_member *member = members->items[i];
         if (query->role.size == 0 || hm_member_has_role(member, query->role.text)) {
             out->members[out->members_count++] = (struct hm_member_view){
-                .member = *member, .state = member_state(node, &asker, member, &arena)};
+                .member = *member, .state = member_state(node, &requester, member, &arena)};
         }
     }
     (void)knows_nobody(node, &arena, &out->status, &out->reason);

@@ -11,7 +11,7 @@
 
 #define WAIT_MS 5000u
 
-_Static_assert(HM_ROLE_ASK_BYTES_MAX == HM_MODULE_REQUEST_BYTES_MAX, "one limit");
+_Static_assert(HM_ROLE_REQUEST_BYTES_MAX == HM_MODULE_REQUEST_BYTES_MAX, "one limit");
 
 /* ---- incoming requests ---- */
 
@@ -38,17 +38,17 @@ static struct hm_module_ctx *find_module(const struct hm_node *node, const struc
 }
 
 bool hm_role_messages_accepts_other_cluster(const struct hm_node *node,
-                                            const struct hm_role_ask *ask)
+                                            const struct hm_role_call *request)
 {
-    const struct hm_module_ctx *ctx = find_module(node, &ask->role);
+    const struct hm_module_ctx *ctx = find_module(node, &request->role);
     const struct hm_request_type *type =
-        ctx ? hm_request_table_find(ctx->module, ask->number) : NULL;
-    return type && type->senders & HM_SENT_BY_OTHER_CLUSTER && hm_id_is_none(&ask->node);
+        ctx ? hm_request_table_find(ctx->module, request->number) : NULL;
+    return type && type->senders & HM_SENT_BY_OTHER_CLUSTER && hm_id_is_none(&request->node);
 }
 
 /* Returns the HM_SENT_BY_* flag for the sender of a request, or 0 for an unknown source.
- * hm_permissions_role_ask has already verified the source. */
-static uint32_t classify_sender(const struct hm_role_ask *ask, bool is_federated)
+ * hm_permissions_role_request has already verified the source. */
+static uint32_t classify_sender(const struct hm_role_call *request, bool is_federated)
 {
     static const uint32_t flags[] = {[HM_SOURCE_CLIENT] = HM_SENT_BY_CLIENT,
                                      [HM_SOURCE_MODULE] = HM_SENT_BY_MODULE,
@@ -56,7 +56,7 @@ static uint32_t classify_sender(const struct hm_role_ask *ask, bool is_federated
     if (is_federated) {
         return HM_SENT_BY_OTHER_CLUSTER;
     }
-    return ask->source < HM_COUNT(flags) ? flags[ask->source] : 0;
+    return request->source < HM_COUNT(flags) ? flags[request->source] : 0;
 }
 
 /* Applies the module's request table. Replies with an error if it returns false. */
@@ -83,14 +83,15 @@ static bool authorize_request(struct hm_module_ctx *ctx, const struct hm_role_re
 }
 
 enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_request *request,
-                                      const struct hm_role_ask *ask)
+                                      const struct hm_role_call *parameters)
 {
-    struct hm_module_ctx *ctx = find_module(node, &ask->role);
-    bool is_for_us = hm_id_is_none(&ask->node) || hm_id_equal(&ask->node, &node->id);
-    if (ask->body.size > HM_ROLE_ASK_BYTES_MAX) {
+    struct hm_module_ctx *ctx = find_module(node, &parameters->role);
+    bool is_for_us = hm_id_is_none(&parameters->node) || hm_id_equal(&parameters->node, &node->id);
+    if (parameters->body.size > HM_ROLE_REQUEST_BYTES_MAX) {
         hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
                                   "a message for role %s has %zu bytes, but the limit is %u",
-                                  ask->role.text, ask->body.size, HM_ROLE_ASK_BYTES_MAX);
+                                  parameters->role.text, parameters->body.size,
+                                  HM_ROLE_REQUEST_BYTES_MAX);
         return HM_OK;
     }
     if (!ctx || !is_for_us) {
@@ -106,11 +107,11 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
     const struct hm_role_request delivered = {.from = request->from,
                                               .is_privileged = origin && origin->owner,
                                               .is_federated = federated,
-                                              .role = ask->role.text,
-                                              .number = ask->number,
-                                              .body = ask->body,
+                                              .role = parameters->role.text,
+                                              .number = parameters->number,
+                                              .body = parameters->body,
                                               .token = request->token};
-    if (authorize_request(ctx, &delivered, classify_sender(ask, federated))) {
+    if (authorize_request(ctx, &delivered, classify_sender(parameters, federated))) {
         ctx->module->role_request(ctx, &delivered);
     }
     return HM_OK;
@@ -142,26 +143,27 @@ bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_reque
 
 /* Returns the source that an outgoing request declares. */
 static enum hm_request_source choose_source(const struct hm_module_ctx *ctx,
-                                            const struct hm_role_ask *ask,
+                                            const struct hm_role_call *request,
                                             const struct hm_addr *cluster)
 {
     if (!hm_addr_is_none(cluster)) {
         return HM_SOURCE_CLIENT; /* the other cluster identifies the sender by the connection */
     }
-    const struct hm_request_type *type = hm_request_table_find(ctx->module, ask->number);
-    bool is_own_role = find_module(ctx->node, &ask->role) == ctx;
+    const struct hm_request_type *type = hm_request_table_find(ctx->module, request->number);
+    bool is_own_role = find_module(ctx->node, &request->role) == ctx;
     return is_own_role && type && type->senders & HM_SENT_BY_PEER ? HM_SOURCE_PEER
                                                                   : HM_SOURCE_MODULE;
 }
 
 static enum hm_status send_request(struct hm_module_ctx *ctx, const struct hm_addr *cluster,
-                                   const struct hm_outgoing_request *ask, uint64_t *number)
+                                   const struct hm_outgoing_request *request, uint64_t *number)
 {
     struct hm_node *node = ctx->node;
-    struct hm_role_ask wanted = {.node = ask->node, .number = ask->number, .body = ask->body};
-    uint32_t wait_ms = ask->timeout_ms ? ask->timeout_ms : WAIT_MS;
-    if (ask->body.size > HM_ROLE_ASK_BYTES_MAX ||
-        !hm_name_set(&wanted.role, ask->role, strlen(ask->role))) {
+    struct hm_role_call wanted = {
+        .node = request->node, .number = request->number, .body = request->body};
+    uint32_t wait_ms = request->timeout_ms ? request->timeout_ms : WAIT_MS;
+    if (request->body.size > HM_ROLE_REQUEST_BYTES_MAX ||
+        !hm_name_set(&wanted.role, request->role, strlen(request->role))) {
         return HM_TOO_LARGE;
     }
     if (ctx->asks == HM_MODULE_REQUESTS_MAX) {
@@ -169,7 +171,7 @@ static enum hm_status send_request(struct hm_module_ctx *ctx, const struct hm_ad
     }
     wanted.timeout_ms = hm_min(wait_ms, HM_MODULE_REQUEST_TIMEOUT_MS_MAX);
     wanted.source = (uint8_t)choose_source(ctx, &wanted, cluster);
-    struct hm_message message = {.kind = HM_MSG_role_ask, .role_ask = wanted};
+    struct hm_message message = {.kind = HM_MSG_role_call, .role_call = wanted};
     struct hm_whom whom = {.role = wanted.role,
                            .node = wanted.node,
                            .wait_ms = wanted.timeout_ms,
@@ -179,21 +181,22 @@ static enum hm_status send_request(struct hm_module_ctx *ctx, const struct hm_ad
     }
     whom.by_control = !node->is_control && wanted.source == HM_SOURCE_PEER;
     ctx->asks++;
-    *number =
-        hm_outgoing_ask_whom(node, HM_CALL_ROLE, (uint64_t)(ctx - node->modules), &whom, &message);
+    *number = hm_outgoing_query_whom(node, HM_CALL_ROLE, (uint64_t)(ctx - node->modules), &whom,
+                                     &message);
     return HM_OK;
 }
 
-enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
-                                 uint64_t *number)
+enum hm_status hm_module_request(struct hm_module_ctx *ctx,
+                                 const struct hm_outgoing_request *request, uint64_t *number)
 {
-    return send_request(ctx, &(struct hm_addr){0}, ask, number);
+    return send_request(ctx, &(struct hm_addr){0}, request, number);
 }
 
 enum hm_status hm_module_request_cluster(struct hm_module_ctx *ctx, const struct hm_addr *to,
-                                         const struct hm_outgoing_request *ask, uint64_t *number)
+                                         const struct hm_outgoing_request *request,
+                                         uint64_t *number)
 {
-    return hm_node_is_refused(ctx->node) ? HM_REMOVED : send_request(ctx, to, ask, number);
+    return hm_node_is_refused(ctx->node) ? HM_REMOVED : send_request(ctx, to, request, number);
 }
 
 enum hm_status hm_module_request_machine(struct hm_module_ctx *ctx, bool is_entry,

@@ -30,12 +30,12 @@ static const struct hm_upward upward = {.calls = hm_node_call_hooks,
                                         .replaced = hm_event_dispatch_on_replaced,
                                         .fenced = hm_event_dispatch_on_fenced,
                                         .joins = hm_joining_begin,
-                                        .asks = hm_joining_ask_soon,
+                                        .asks = hm_joining_send_soon,
                                         .stops = hm_node_stop};
 
 /* ---- creation ---- */
 
-static bool performs(const struct hm_module *module, const struct hm_name *role)
+static bool implements_role(const struct hm_module *module, const struct hm_name *role)
 {
     for (const char *const *name = module->roles; name && *name; name++) {
         if (hm_name_is(role, *name)) {
@@ -50,7 +50,7 @@ static bool roles_have_modules(struct hm_node *node, struct hm_buf *error)
     const struct hm_node_config *config = &node->config;
     for (size_t i = 0; i < config->role_count; i++) {
         if (!HM_FIND(config->modules, config->module_count, module,
-                     performs(*module, &config->roles[i]))) {
+                     implements_role(*module, &config->roles[i]))) {
             hm_buf_printf(error, "no loaded module provides role %s", config->roles[i].text);
             return false;
         }
@@ -102,8 +102,8 @@ void hm_node_free(struct hm_node *node)
     hm_modules_close(node);
     HM_FREE_ALL(node->kept, node->kept_count, file, hm_bytes_free(file->content));
     hm_view_fini(&node->own_view);
-    hm_free(node->acts.items);
-    hm_buf_fini(&node->acts.bytes);
+    hm_free(node->actions.items);
+    hm_buf_fini(&node->actions.bytes);
     hm_arena_fini(&node->arena);
     hm_buf_fini(&node->mail);
     hm_subsystems_free(node);
@@ -111,7 +111,7 @@ void hm_node_free(struct hm_node *node)
 
 /* ---- start ---- */
 
-static struct hm_id draw_id(struct hm_node *node)
+static struct hm_id generate_id(struct hm_node *node)
 {
     return hm_node_key_name(hm_node_own_key(node), hm_random_id(&node->random));
 }
@@ -138,7 +138,7 @@ static void become_another(struct hm_node *node, const struct hm_id *id)
     node->journal_begun = false;
 }
 
-static enum hm_status take_identity(struct hm_node *node, struct hm_bytes content,
+static enum hm_status load_identity(struct hm_node *node, struct hm_bytes content,
                                     struct hm_buf *error)
 {
     HM_LOCAL(hm_arena, arena);
@@ -170,7 +170,7 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     node->boot = identity.boot + 1;
     node->journal_begun = identity.voted;
     if (!hm_name_equal_nocase(&identity.name, &node->config.name)) { /* renamed, or a clone */
-        struct hm_id fresh = draw_id(node);
+        struct hm_id fresh = generate_id(node);
         hm_io_queue_log(node, HM_LOG_WARN, "node name changed",
                         "former=%s next=\"joining with a new ID\"", identity.name.text);
         become_another(node, &fresh);
@@ -217,7 +217,7 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
     return HM_DAMAGED;
 }
 
-static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file *files,
+static enum hm_status load_files(struct hm_node *node, const struct hm_disk_file *files,
                                  size_t count, struct hm_buf *error)
 {
     const struct hm_disk_file *rejoins = NULL;
@@ -225,13 +225,13 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     bool identified = false;
     bool journal = false;
     bool snapshot = false;
-    struct hm_id fresh = draw_id(node);
+    struct hm_id fresh = generate_id(node);
     node->id = fresh;
     node->boot = 1;
     node->kept = hm_alloc(count, sizeof *node->kept);
     for (size_t i = 0; i < count; i++) {
         if (strcmp(files[i].name, HM_NODE_IDENTITY_FILE) == 0) {
-            enum hm_status taken = take_identity(node, files[i].content, error);
+            enum hm_status taken = load_identity(node, files[i].content, error);
             if (taken != HM_OK) {
                 return taken;
             }
@@ -256,8 +256,8 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
             node->kept[node->kept_count++].content = hm_bytes_copy(files[i].content);
         }
     }
-    bool was_put_aside = rejoins && !identified;
-    enum hm_status status = was_put_aside ? take_identity(node, rejoins->content, error) : HM_OK;
+    bool was_quarantined = rejoins && !identified;
+    enum hm_status status = was_quarantined ? load_identity(node, rejoins->content, error) : HM_OK;
     if (status == HM_OK && hm_trust_has_lost_key(node)) {
         if (journal) {
             return refuse_without_key(node, files, count, error);
@@ -269,7 +269,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     if (!journal) {
         withhold_control(node);
     }
-    if (was_put_aside) {
+    if (was_quarantined) {
         if (node->is_control) { /* other nodes still count the votes of the old id */
             become_another(node, &fresh);
         }
@@ -328,10 +328,10 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     enum hm_status status = hm_data_format_check(node, files, file_count, error);
     if (status == HM_OK) {
         hm_data_format_keep(node);
-        status = hm_trust_recall(node, files, file_count, error);
+        status = hm_trust_load(node, files, file_count, error);
     }
     if (status == HM_OK) {
-        status = take_files(node, files, file_count, error);
+        status = load_files(node, files, file_count, error);
     }
     if (status == HM_OK) {
         status = check_root_key(node, error);
@@ -353,8 +353,8 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
                 "is then lost. If they have no quorum, see `hivemind help restore`");
         }
         /* Control nodes take events from the log, so their feeds start where the log begins. */
-        hm_feed_start(&node->feeds[HM_FEED_MEMBERS], (struct hm_place){0, 0});
-        hm_feed_start(&node->feeds[HM_FEED_STATE], (struct hm_place){0, 0});
+        hm_feed_start(&node->feeds[HM_FEED_MEMBERS], (struct hm_feed_position){0, 0});
+        hm_feed_start(&node->feeds[HM_FEED_STATE], (struct hm_feed_position){0, 0});
     }
     hm_state_cache_load(node, files, file_count);
     if (status == HM_OK && node->carries_state) {
@@ -369,9 +369,9 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     }
     hm_state_cache_report(node);
     if (node->cluster) {
-        hm_generation_take(node, node->control.raft ? hm_raft_generation(node->control.raft) : 0);
+        hm_generation_adopt(node, node->control.raft ? hm_raft_generation(node->control.raft) : 0);
     }
-    hm_data_keep_identity(node);
+    hm_data_save_identity(node);
     node->fed = true;
     return HM_OK;
 }

@@ -8,12 +8,12 @@
 #define ALWAYS (~(HM_IN(NEW) | HM_IN(STOPPED)))
 
 static const struct {
-    const struct hm_subsystem *part;
+    const struct hm_subsystem *subsystem;
     /* Offset in struct hm_node of the pointer to the part's state; 0: the part has no state. */
     size_t pointer;
 } rows[] = {
-#define HM_SUBSYSTEM(name) {&hm_part_##name, offsetof(struct hm_node, name)},
-#define HM_ENGINE(name)    {&hm_part_##name, 0},
+#define HM_SUBSYSTEM(name) {&hm_subsystem_##name, offsetof(struct hm_node, name)},
+#define HM_ENGINE(name)    {&hm_subsystem_##name, 0},
 #include "core/node/runtime/subsystems.def"
 #undef HM_SUBSYSTEM
 #undef HM_ENGINE
@@ -23,19 +23,20 @@ static const struct {
 
 _Static_assert(HM_ROW_COUNT <= 64, "a set of parts has 64 bits");
 
-static void fill_sets(struct hm_part_sets *sets)
+static void fill_sets(struct hm_subsystem_sets *sets)
 {
     for (size_t i = 0; i < ROWS; i++) {
-        const struct hm_subsystem *part = rows[i].part;
+        const struct hm_subsystem *subsystem = rows[i].subsystem;
         uint64_t bit = UINT64_C(1) << i;
-        sets->tick |= part->tick ? bit : 0;
-        sets->deadline |= part->deadline ? bit : 0;
-        sets->pump |= part->pump ? bit : 0;
-        sets->settle |= part->settle ? bit : 0;
+        sets->tick |= subsystem->tick ? bit : 0;
+        sets->deadline |= subsystem->deadline ? bit : 0;
+        sets->pump |= subsystem->pump ? bit : 0;
+        sets->settle |= subsystem->settle ? bit : 0;
         for (unsigned phase = 0; phase < HM_PHASE_COUNT; phase++) {
-            sets->phase[phase] |= (part->phases ? part->phases : ALWAYS) & 1u << phase ? bit : 0;
+            sets->phase[phase] |=
+                (subsystem->phases ? subsystem->phases : ALWAYS) & 1u << phase ? bit : 0;
         }
-        for (unsigned met = part->needs; met < HM_NEEDS_COUNT; met++) {
+        for (unsigned met = subsystem->needs; met < HM_NEEDS_COUNT; met++) {
             sets->needs[met] |= bit;
         }
     }
@@ -44,17 +45,17 @@ static void fill_sets(struct hm_part_sets *sets)
 
 /* Returns the next part that is in both `left` and `on`, or NULL. `on` may differ between calls,
  * because a part can change the phase or produce work for another part. */
-static inline const struct hm_subsystem *next_part(uint64_t *left, uint64_t on)
+static inline const struct hm_subsystem *next_subsystem(uint64_t *left, uint64_t on)
 {
     if (!(*left & on)) {
         return NULL;
     }
     int row = __builtin_ctzll(*left & on);
     *left &= ~UINT64_C(1) << row;
-    return rows[row].part;
+    return rows[row].subsystem;
 }
 
-static size_t aligned(size_t size)
+static size_t align_size(size_t size)
 {
     size_t unit = _Alignof(max_align_t);
     return (size + unit - 1) / unit * unit;
@@ -62,21 +63,21 @@ static size_t aligned(size_t size)
 
 struct hm_node *hm_subsystems_new(void)
 {
-    size_t size =
-        aligned(sizeof(struct hm_node)) + HM_SUM(rows, ROWS, row, aligned(row->part->size));
+    size_t size = align_size(sizeof(struct hm_node)) +
+                  HM_SUM(rows, ROWS, row, align_size(row->subsystem->size));
     uint8_t *node = hm_alloc(1, size);
-    uint8_t *own = node + aligned(sizeof(struct hm_node));
+    uint8_t *own = node + align_size(sizeof(struct hm_node));
     for (size_t i = 0; i < ROWS; i++) {
         if (rows[i].pointer) {
             memcpy(node + rows[i].pointer, &own, sizeof own);
-            own += aligned(rows[i].part->size);
+            own += align_size(rows[i].subsystem->size);
         }
     }
-    fill_sets(&((struct hm_node *)(void *)node)->parts);
+    fill_sets(&((struct hm_node *)(void *)node)->subsystems);
     return (struct hm_node *)(void *)node;
 }
 
-static enum hm_part_needs met_needs(const struct hm_node *node)
+static enum hm_subsystem_needs met_needs(const struct hm_node *node)
 {
     if (!hm_generation_heeds_log(node)) {
         return HM_NEEDS_NOTHING;
@@ -87,8 +88,8 @@ static enum hm_part_needs met_needs(const struct hm_node *node)
 void hm_subsystems_init(struct hm_node *node)
 {
     for (size_t i = 0; i < ROWS; i++) {
-        if (rows[i].part->init) {
-            rows[i].part->init(node);
+        if (rows[i].subsystem->init) {
+            rows[i].subsystem->init(node);
         }
     }
 }
@@ -96,49 +97,51 @@ void hm_subsystems_init(struct hm_node *node)
 void hm_subsystems_start(struct hm_node *node)
 {
     for (size_t i = 0; i < ROWS; i++) {
-        if (rows[i].part->start) {
-            rows[i].part->start(node);
+        if (rows[i].subsystem->start) {
+            rows[i].subsystem->start(node);
         }
     }
 }
 
 void hm_subsystems_tick(struct hm_node *node)
 {
-    const struct hm_part_sets *sets = &node->parts;
+    const struct hm_subsystem_sets *sets = &node->subsystems;
     uint64_t left = sets->tick;
-    for (const struct hm_subsystem *part;
-         (part = next_part(&left, sets->busy & sets->phase[node->phase]));) {
-        if (part->needs == HM_NEEDS_NOTHING || part->needs <= met_needs(node)) {
-            part->tick(node);
+    for (const struct hm_subsystem *subsystem;
+         (subsystem = next_subsystem(&left, sets->busy & sets->phase[node->phase]));) {
+        if (subsystem->needs == HM_NEEDS_NOTHING || subsystem->needs <= met_needs(node)) {
+            subsystem->tick(node);
         }
     }
 }
 
 hm_ms hm_subsystems_deadline(const struct hm_node *node)
 {
-    const struct hm_part_sets *sets = &node->parts;
+    const struct hm_subsystem_sets *sets = &node->subsystems;
     uint64_t left = sets->deadline;
     uint64_t on = sets->busy & sets->phase[node->phase] & sets->needs[met_needs(node)];
     hm_ms soonest = HM_NEVER;
-    for (const struct hm_subsystem *part; (part = next_part(&left, on));) {
-        soonest = hm_min(soonest, part->deadline(node));
+    for (const struct hm_subsystem *subsystem; (subsystem = next_subsystem(&left, on));) {
+        soonest = hm_min(soonest, subsystem->deadline(node));
     }
     return soonest;
 }
 
 void hm_subsystems_pump(struct hm_node *node)
 {
-    uint64_t left = node->parts.pump;
-    for (const struct hm_subsystem *part; (part = next_part(&left, node->parts.busy));) {
-        part->pump(node);
+    uint64_t left = node->subsystems.pump;
+    for (const struct hm_subsystem *subsystem;
+         (subsystem = next_subsystem(&left, node->subsystems.busy));) {
+        subsystem->pump(node);
     }
 }
 
 void hm_subsystems_settle(struct hm_node *node)
 {
-    uint64_t left = node->parts.settle;
-    for (const struct hm_subsystem *part; (part = next_part(&left, node->parts.busy));) {
-        part->settle(node);
+    uint64_t left = node->subsystems.settle;
+    for (const struct hm_subsystem *subsystem;
+         (subsystem = next_subsystem(&left, node->subsystems.busy));) {
+        subsystem->settle(node);
     }
 }
 
@@ -146,8 +149,8 @@ void hm_subsystems_stream_down(struct hm_node *node, const struct hm_addr *addr)
 {
     const struct hm_member *member = hm_members_find_addr(&node->view->members, addr);
     for (size_t i = 0; i < ROWS; i++) {
-        if (rows[i].part->stream_down) {
-            rows[i].part->stream_down(node, addr, member);
+        if (rows[i].subsystem->stream_down) {
+            rows[i].subsystem->stream_down(node, addr, member);
         }
     }
 }
@@ -156,8 +159,8 @@ void hm_subsystems_refused(struct hm_node *node, const struct hm_addr *addr)
 {
     const struct hm_member *member = hm_members_find_addr(&node->view->members, addr);
     for (size_t i = 0; i < ROWS; i++) {
-        if (rows[i].part->refused) {
-            rows[i].part->refused(node, addr, member);
+        if (rows[i].subsystem->refused) {
+            rows[i].subsystem->refused(node, addr, member);
         }
     }
 }
@@ -165,8 +168,8 @@ void hm_subsystems_refused(struct hm_node *node, const struct hm_addr *addr)
 void hm_subsystems_free(struct hm_node *node)
 {
     for (size_t i = 0; i < ROWS; i++) {
-        if (rows[i].part->fini) {
-            rows[i].part->fini(node);
+        if (rows[i].subsystem->fini) {
+            rows[i].subsystem->fini(node);
         }
     }
     hm_free(node);

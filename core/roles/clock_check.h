@@ -5,7 +5,7 @@
 
 #include <hivemind/module.h>
 
-enum hm_clock_verdict {
+enum hm_clock_state {
     HM_CLOCK_UNKNOWN,   /* the others have not answered yet */
     HM_CLOCK_DIFFERS,   /* differs from most other clocks */
     HM_CLOCK_UNDECIDED, /* a tie, counting this node's clock */
@@ -17,14 +17,14 @@ struct hm_clock_check {
     uint64_t ask; /* id of the pending request for the other clocks; 0: none */
     hm_ms at;     /* time of the last comparison; 0: never */
     uint64_t own_ms;
-    enum hm_clock_verdict verdict;
+    enum hm_clock_state verdict;
     uint64_t off_ms; /* difference of a clock that does not agree; 0: all agree */
 };
 
 /* Returns the cached result of the comparison. If it has expired, queries the other nodes and
  * returns HM_CLOCK_UNKNOWN; `ask` is nonzero until the reply arrives. */
-HM_MUST_USE enum hm_clock_verdict hm_clock_compare(struct hm_clock_check *clock,
-                                                   struct hm_module_ctx *ctx);
+HM_MUST_USE enum hm_clock_state hm_clock_compare(struct hm_clock_check *clock,
+                                                 struct hm_module_ctx *ctx);
 /* Call from the `role_reply` hook. Returns false if the reply belongs to another request. */
 bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, uint64_t ask,
                        const struct hm_reply *reply);
@@ -37,5 +37,4 @@ struct hm_paths;
 /* Judges the local clock by majority. Two clocks cannot form a majority, so the clock of a sole
  * control node, which also sets the log time, takes precedence. Sets `off_ms` to the offset of a
  * disagreeing clock, or to 0. */
-enum hm_clock_verdict hm_clock_judge(const struct hm_paths *paths, bool is_control,
-                                     uint64_t *off_ms);
+enum hm_clock_state hm_clock_judge(const struct hm_paths *paths, bool is_control, uint64_t *off_ms);

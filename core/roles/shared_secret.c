@@ -9,14 +9,14 @@
 #include <sodium.h>
 #include <string.h>
 
-#define KEPT      "keys" /* name of the file with the secret */
-#define BYTES     HM_SHARED_SECRET_BYTES
-#define ALL_BYTES (BYTES * HM_SHARED_SECRETS_MAX)
-#define ASK_MS    2000
-#define AGAIN_MS  2000  /* interval between rounds of requests */
-#define SILENT_MS 30000 /* after this, an unresponsive node is assumed to lack the secret */
-#define WRITE_MS  5000
-#define SPREAD_MS 5000 /* longer than two rounds of requests */
+#define KEPT       "keys" /* name of the file with the secret */
+#define BYTES      HM_SHARED_SECRET_BYTES
+#define ALL_BYTES  (BYTES * HM_SHARED_SECRETS_MAX)
+#define REQUEST_MS 2000
+#define AGAIN_MS   2000  /* interval between rounds of requests */
+#define SILENT_MS  30000 /* after this, an unresponsive node is assumed to lack the secret */
+#define WRITE_MS   5000
+#define SPREAD_MS  5000 /* longer than two rounds of requests */
 
 _Static_assert(BYTES == crypto_box_SECRETKEYBYTES && BYTES == crypto_box_PUBLICKEYBYTES,
                "one size");
@@ -68,7 +68,7 @@ static void keep_secrets(struct hm_shared_secret *secret, struct hm_module_ctx *
     }
     memcpy(secret->bytes, all, size);
     secret->count = size / BYTES;
-    secret->has_drawn = false;
+    secret->has_generated = false;
     secret->spread_at = secret->exposed ? hm_module_now(ctx) + SPREAD_MS : 0;
     hm_module_save_file(ctx, KEPT, (struct hm_bytes){all, size});
     sodium_memzero(all, size);
@@ -81,11 +81,11 @@ static void write_fingerprint(struct hm_shared_secret *secret, struct hm_module_
 {
     uint8_t print[BYTES];
     randombytes_buf(secret->drawn, BYTES);
-    secret->has_drawn = secret->exposed > 0;
-    if (!secret->has_drawn && secret->count == 0) {
+    secret->has_generated = secret->exposed > 0;
+    if (!secret->has_generated && secret->count == 0) {
         keep_secrets(secret, ctx, secret->drawn, BYTES);
     }
-    secret->kind->fingerprint(secret->has_drawn ? secret->drawn : secret->bytes[0], print);
+    secret->kind->fingerprint(secret->has_generated ? secret->drawn : secret->bytes[0], print);
     struct hm_module_change change = {hm_name_of(secret->kind->scope),
                                       hm_bytes_of_text(HM_SHARED_SECRET_RECORD), true,
                                       (struct hm_bytes){print, sizeof print}};
@@ -98,19 +98,19 @@ static void write_fingerprint(struct hm_shared_secret *secret, struct hm_module_
 
 /* Requests the secret from the next node with the role. The reply may pass through control
  * nodes, so it is encrypted for this node. Returns false when all nodes have been tried. */
-static bool ask_next(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
+static bool query_next_node(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
 {
     struct hm_id self = hm_module_node_id(ctx);
-    struct hm_outgoing_request ask = {.role = secret->kind->role,
-                                      .number = secret->kind->number,
-                                      .body = {secret->answer_lock, BYTES},
-                                      .timeout_ms = ASK_MS};
+    struct hm_outgoing_request request = {.role = secret->kind->role,
+                                          .number = secret->kind->number,
+                                          .body = {secret->answer_lock, BYTES},
+                                          .timeout_ms = REQUEST_MS};
     const struct hm_module_member *member;
     crypto_box_keypair(secret->answer_lock, secret->answer_key);
     while ((member = hm_module_next_member(ctx, &secret->cursor))) {
-        ask.node = member->id;
-        if (hm_module_member_has_role(member, ask.role) && !hm_id_equal(&member->id, &self) &&
-            hm_module_request(ctx, &ask, &secret->ask) == HM_OK) {
+        request.node = member->id;
+        if (hm_module_member_has_role(member, request.role) && !hm_id_equal(&member->id, &self) &&
+            hm_module_request(ctx, &request, &secret->ask) == HM_OK) {
             return true;
         }
     }
@@ -130,7 +130,7 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
      * lost, or the revoked node deleted the fingerprint. */
     secret->wanted |= (record || secret->count) && exposure && exposure->index != secret->exposed;
     secret->exposed = exposure ? exposure->index : 0;
-    if (secret->has_drawn && is_committed(secret, secret->drawn, record)) {
+    if (secret->has_generated && is_committed(secret, secret->drawn, record)) {
         keep_secrets(secret, ctx, secret->drawn, BYTES);
     }
     bool has = has_committed(secret, record), lacks = record && !has;
@@ -142,7 +142,7 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
                                     is_committed(secret, *earlier, record));
     secret->wanted = has ? !secret->is_ready : secret->wanted || is_past;
     if (!secret->is_ready && !secret->write && !secret->ask &&
-        !(lacks && !is_past && complete && ask_next(secret, ctx))) {
+        !(lacks && !is_past && complete && query_next_node(secret, ctx))) {
         /* A secret that this node lacks may be replaced only while no record needs it, and after a
          * delay: the node that created it may not know yet that it was committed. */
         hm_ms wait_ms = secret->is_unsure ? SILENT_MS : AGAIN_MS;
@@ -224,13 +224,13 @@ void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_ch
     }
 }
 
-bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
-                            const struct hm_role_request *question)
+bool hm_shared_secret_on_request(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
+                                 const struct hm_role_request *request)
 {
-    if (question->number != secret->kind->number) {
+    if (request->number != secret->kind->number) {
         return false;
     }
-    const struct hm_module_member *member = hm_module_find_member(ctx, &question->from);
+    const struct hm_module_member *member = hm_module_find_member(ctx, &request->from);
     uint8_t sealed[ALL_BYTES + crypto_box_SEALBYTES];
     size_t size = secret->count * BYTES;
     HM_LOCAL(hm_buf, why);
@@ -242,11 +242,11 @@ bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_mod
     } else if (!has_committed(secret, find_fingerprint(secret, ctx))) {
         bool may_have = secret->write || secret->look_at == 0 || !hm_module_has_state(ctx);
         reply = (struct hm_reply){.status = may_have ? HM_NOT_READY : HM_NOT_FOUND};
-    } else if (question->body.size != BYTES ||
-               crypto_box_seal(sealed, (const uint8_t *)secret->bytes, size, question->body.data)) {
+    } else if (request->body.size != BYTES ||
+               crypto_box_seal(sealed, (const uint8_t *)secret->bytes, size, request->body.data)) {
         reply = (struct hm_reply){.status = HM_BAD_BYTES};
     }
-    hm_module_reply(ctx, question->token, &reply);
+    hm_module_reply(ctx, request->token, &reply);
     return true;
 }
 

@@ -46,7 +46,7 @@ struct hm_shared_secret {
     /* The candidate to replace an exposed secret. It is persisted only once committed. If the
      * node stops earlier, nothing has been encrypted with it, and a new candidate is generated. */
     uint8_t drawn[HM_SHARED_SECRET_BYTES];
-    bool has_drawn;
+    bool has_generated;
     uint64_t exposed; /* index of the record of the last exposure; 0: there was none */
     hm_ms spread_at;  /* time by which all running nodes should have fetched a new secret */
     bool is_ready;    /* bytes[0] has the committed fingerprint, and is not exposed */
@@ -88,8 +88,8 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
 /* Call these from the hooks of the same names. They return false for an unrelated request or
  * write. */
 void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_change_note *note);
-bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
-                            const struct hm_role_request *question);
+bool hm_shared_secret_on_request(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
+                                 const struct hm_role_request *request);
 bool hm_shared_secret_answered(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                                uint64_t ask, const struct hm_reply *reply);
 bool hm_shared_secret_written(struct hm_shared_secret *secret, uint64_t write);

@@ -134,7 +134,7 @@ static const struct hm_rows control_nodes = {control_node_columns, sizeof(struct
 static const struct hm_column control_reply[] = {
     {NULL, "status", HM_AT(control_reply, status), .value = status_json, .value_type = "string"},
     {NULL, "summary", HM_AT(control_reply, verdict)},
-    {NULL, "reported_by", HM_AT(control_reply, teller)},
+    {NULL, "reported_by", HM_AT(control_reply, reporter)},
     {NULL, "epoch", HM_AT(control_reply, epoch)},
     {NULL, "index", HM_AT(control_reply, index)},
     {NULL, "term", HM_AT(control_reply, term)},
@@ -151,11 +151,11 @@ static const struct hm_column control_reply[] = {
 
 /* ---- a node ---- */
 
-static json_t *facts_json(const void *row, const void *)
+static json_t *status_fields_json(const void *row, const void *)
 {
     const struct hm_status_reply *reply = row;
     json_t *json = json_object();
-    HM_EACH(reply->facts, reply->facts_count, fact) {
+    HM_EACH(reply->details, reply->details_count, fact) {
         json_object_setn_new(json, (const char *)fact->key.data, fact->key.size,
                              hm_json_text(fact->value));
     }
@@ -165,7 +165,7 @@ static json_t *facts_json(const void *row, const void *)
 static const struct hm_column status_reply[] = {
     {NULL, "status", HM_AT(status_reply, status), .value = status_json, .value_type = "string"},
     {NULL, "summary", HM_AT(status_reply, verdict)},
-    {NULL, "details", .value = facts_json, .value_type = "object"},
+    {NULL, "details", .value = status_fields_json, .value_type = "object"},
     {0}};
 
 /* ---- changes ---- */

@@ -84,7 +84,7 @@ static void put_consumer(struct hm_buf *out, const struct hm_consumer *consumer)
     }
 }
 
-static void put_place(struct hm_buf *out, const struct hm_host_place *place)
+static void put_host_address(struct hm_buf *out, const struct hm_host_address *place)
 {
     hm_buf_printf(out, " is at %s%s", HM_ADDR_TEXT(&place->addr),
                   place->braked ? ", has failed, and is retained by the removal brake" : "");
@@ -100,8 +100,8 @@ static void put_value(const struct hm_event_hosts *hosts, struct hm_buf *out, st
     bool is_message = hm_message_decode(&in, &arena, &message) == HM_OK && hm_reader_left(&in) == 0;
     if (is_message && message.kind == HM_MSG_consumer) {
         put_consumer(out, &message.consumer);
-    } else if (is_message && message.kind == HM_MSG_host_place) {
-        put_place(out, &message.host_place);
+    } else if (is_message && message.kind == HM_MSG_host_address) {
+        put_host_address(out, &message.host_address);
     } else if (is_message) {
         hm_buf_append_text(out, " is ");
         put_message(hosts, out, &message);
@@ -142,22 +142,23 @@ static void put_token(struct hm_buf *out, const struct hm_change *change)
 }
 
 /* Appends a change of scope permits: see core/state/authorization.h. */
-static void put_permit(struct hm_buf *out, const struct hm_change *change)
+static void put_authorization(struct hm_buf *out, const struct hm_change *change)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
+    struct hm_authorization authorization;
     hm_buf_printf(out, "permits %.*s", (int)hm_min(change->key.size, 24u),
                   (const char *)change->key.data);
-    if (!hm_authorization_read(&(struct hm_record){.value = change->value}, &arena, &permit)) {
+    if (!hm_authorization_read(&(struct hm_record){.value = change->value}, &arena,
+                               &authorization)) {
         hm_buf_append_text(out, change->present ? " changed" : " deleted");
         return;
     }
-    hm_buf_printf(out, "%s%s%s", permit.name.size ? " of " : "", permit.name.text,
-                  permit.revoked       ? " is revoked"
-                  : permit.roles_count ? " allows"
-                                       : "");
-    for (uint32_t i = 0; i < permit.roles_count && !permit.revoked; i++) {
-        hm_buf_printf(out, "%c%s", i ? '+' : ' ', permit.roles[i].name.text);
+    hm_buf_printf(out, "%s%s%s", authorization.name.size ? " of " : "", authorization.name.text,
+                  authorization.revoked       ? " is revoked"
+                  : authorization.roles_count ? " allows"
+                                              : "");
+    for (uint32_t i = 0; i < authorization.roles_count && !authorization.revoked; i++) {
+        hm_buf_printf(out, "%c%s", i ? '+' : ' ', authorization.roles[i].name.text);
     }
 }
 
@@ -187,7 +188,7 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         return;
     }
     if (hm_name_is(&change->scope, HM_SCOPE_PERMITS)) {
-        put_permit(out, change);
+        put_authorization(out, change);
         return;
     }
     hm_buf_printf(out, "%s ", change->scope.text);

@@ -57,7 +57,7 @@ struct printer {
 /* Output callback that shortens real numbers to the fewest digits that round-trip. jansson emits
  * each number as a separate chunk with 17 digits (19.989999999999998 for 19.99). String contents
  * arrive between two chunks that consist of a quotation mark. */
-static int append(const char *data, size_t size, void *user)
+static int append_output(const char *data, size_t size, void *user)
 {
     struct printer *printer = user;
     char text[512] = "";
@@ -77,7 +77,7 @@ static int append(const char *data, size_t size, void *user)
 
 void hm_json_append(const json_t *json, size_t flags, struct hm_buf *out)
 {
-    json_dump_callback(json, append, &(struct printer){out, false}, flags | JSON_ENCODE_ANY);
+    json_dump_callback(json, append_output, &(struct printer){out, false}, flags | JSON_ENCODE_ANY);
 }
 
 void hm_json_append_shown(const json_t *json, size_t flags, struct hm_buf *out)

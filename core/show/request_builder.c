@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-static bool takes(const char *field, const char *parameter)
+static bool accepts_type(const char *field, const char *parameter)
 {
     return strcmp(field, parameter) == 0 ||
            (strcmp(field, "service") == 0 && strcmp(parameter, "name") == 0) ||
@@ -37,13 +37,13 @@ static bool set_field(uint8_t type, void *field, const struct hm_conf_node *valu
     }
 }
 
-bool hm_request_builder_set(struct hm_message *question, const char *parameter,
+bool hm_request_builder_set(struct hm_message *request, const char *parameter,
                             const struct hm_conf_node *value)
 {
-    const struct hm_struct_fields *all = hm_message_fields(question->kind);
+    const struct hm_struct_fields *all = hm_message_fields(request->kind);
     HM_EACH(all->fields, all->count, field) {
-        if (takes(field->name, parameter)) {
-            return set_field(field->type, (uint8_t *)hm_message_body(question) + field->offset,
+        if (accepts_type(field->name, parameter)) {
+            return set_field(field->type, (uint8_t *)hm_message_body(request) + field->offset,
                              value);
         }
     }

@@ -52,7 +52,7 @@ static json_t *value_schema(const struct hm_conf_key *key)
         return json_pack("{s:s, s:s}", "type", "string", "pattern", "^/");
     default:
         return json_pack("{s:s, s:s}", "type", "string", "description",
-                         hm_conf_type_words(key->type)->article);
+                         hm_conf_type_terms(key->type)->article);
     }
 }
 

@@ -8,8 +8,8 @@
 #include "core/wire/offline_token.h"
 
 /* A machine that was admitted as a control node counts as one for this long before it joins. */
-#define CONTROL_COMING_MS (10u * 60u * 1000u)
-#define EPHEMERAL_KEPT_MS HM_TOKEN_DAY_MS
+#define CONTROL_COMING_MS      (10u * 60u * 1000u)
+#define EPHEMERAL_RETENTION_MS HM_TOKEN_DAY_MS
 /* A table with more records than this is searched for expired records only when its size is a
  * multiple of this number, so that admitting n machines does not take n * n steps. */
 #define SWEEP_EVERY 64u
@@ -31,11 +31,11 @@ struct admission {
     /* The plan. */
     struct hm_token_record token; /* without a public key: no token is used */
     bool is_new_token;
-    bool is_repeated;          /* the token has admitted this key before, and it has not joined */
-    struct hm_role_set roles;  /* the roles that are granted */
-    struct hm_permit own;      /* the key's current authorization; all zero: none */
-    struct hm_permit replaced; /* the name's current holder, if that is another key */
-    struct hm_permit machine;  /* for an nginx key, its machine; otherwise all zero */
+    bool is_repeated;            /* the token has admitted this key before, and it has not joined */
+    struct hm_role_set roles;    /* the roles that are granted */
+    struct hm_authorization own; /* the key's current authorization; all zero: none */
+    struct hm_authorization replaced; /* the name's current holder, if that is another key */
+    struct hm_authorization machine;  /* for an nginx key, its machine; otherwise all zero */
     struct hm_arena arena;
 };
 
@@ -49,19 +49,19 @@ static uint32_t token_id(const struct admission *admission)
     return hm_state_token_id(admission->token.terms.public_key);
 }
 
-static bool grants(const struct admission *admission, const char *role)
+static bool grants_role(const struct admission *admission, const char *role)
 {
     return hm_roles_have(admission->roles.items, admission->roles.count, role);
 }
 
-static bool is_expired(const struct hm_permit *machine, uint64_t time_ms)
+static bool is_expired(const struct hm_authorization *machine, uint64_t time_ms)
 {
     return machine->ephemeral && machine->away_ms &&
-           machine->away_ms + EPHEMERAL_KEPT_MS <= time_ms;
+           machine->away_ms + EPHEMERAL_RETENTION_MS <= time_ms;
 }
 
 /* Returns true if the machine was recently admitted as a control node, and has not joined yet. */
-static bool is_joining_control(const struct hm_permit *machine, uint64_t time_ms)
+static bool is_joining_control(const struct hm_authorization *machine, uint64_t time_ms)
 {
     return machine->is_joining && hm_authorization_allows(machine, "control") &&
            time_ms < machine->away_ms + CONTROL_COMING_MS;
@@ -79,7 +79,7 @@ size_t hm_state_count_controls(const struct hm_state *state, const struct hm_nam
     }
     struct hm_range all = hm_authorization_range(view, "node");
     for (size_t i = all.first; time_ms && i < all.end && count < HM_STATE_CONTROLS_WANTED; i++) {
-        struct hm_permit machine;
+        struct hm_authorization machine;
         count += hm_authorization_read(view->records.items[i], &arena, &machine) &&
                  is_joining_control(&machine, time_ms) &&
                  !hm_name_equal_nocase(&machine.name, except);
@@ -143,7 +143,7 @@ static bool is_named_by_token(const struct admission *admission)
 static bool predates_revocation(const struct hm_state *state, const struct hm_name *name,
                                 struct admission *admission)
 {
-    struct hm_permit revocation;
+    struct hm_authorization revocation;
     return hm_authorization_get(&state->view, hm_authorization_path("revoked", name),
                                 &admission->arena, &revocation) &&
            admission->token.terms.issued_ms <= revocation.away_ms;
@@ -194,7 +194,7 @@ static void choose_roles(const struct hm_state *state, struct admission *admissi
 static bool may_replace(const struct admission *admission)
 {
     const struct hm_token_terms *terms = &admission->token.terms;
-    const struct hm_permit *holder = &admission->replaced;
+    const struct hm_authorization *holder = &admission->replaced;
     bool is_by_root = terms->public_key.size == 0;
     bool gives_control = hm_roles_have(terms->roles, terms->roles_count, "control");
     if (is_by_root || terms->name.size || is_expired(holder, admission->time_ms)) {
@@ -208,12 +208,12 @@ static bool may_replace(const struct admission *admission)
 
 /* Returns the ephemeral machine that has been offline longest, or a record without a key if
  * there is none. */
-static struct hm_permit find_evictable(const struct hm_view *view, struct hm_arena *arena)
+static struct hm_authorization find_evictable(const struct hm_view *view, struct hm_arena *arena)
 {
     struct hm_range all = hm_authorization_range(view, "node");
-    struct hm_permit oldest = {.away_ms = UINT64_MAX};
+    struct hm_authorization oldest = {.away_ms = UINT64_MAX};
     for (size_t i = all.first; i < all.end; i++) {
-        struct hm_permit machine;
+        struct hm_authorization machine;
         if (hm_authorization_read(view->records.items[i], arena, &machine) && machine.ephemeral &&
             machine.away_ms && machine.away_ms < oldest.away_ms) {
             oldest = machine;
@@ -234,7 +234,7 @@ static bool check_name(const struct hm_state *state, struct admission *admission
     const struct hm_view *view = &state->view;
     const struct hm_name *name = &admission->name;
     const struct hm_member *member = hm_members_find_name(&view->members, name);
-    struct hm_permit holder;
+    struct hm_authorization holder;
     struct hm_name machine;
     if (hm_authorization_is_nginx_name(name, &machine)) {
         HM_FILTER(admission->roles.items, admission->roles.count, role,
@@ -278,18 +278,18 @@ static bool plan_by_token(const struct hm_state *state, struct admission *admiss
 
 /* Plans the admission of an nginx key. A letter signed by the machine's daemon adds the key to
  * the machine's record. */
-static bool plan_by_daemon(const struct hm_state *state, const struct hm_letter *letter,
+static bool plan_by_daemon(const struct hm_state *state, const struct hm_endorsement *endorsement,
                            struct admission *admission, struct hm_outcome *out)
 {
     const struct hm_view *view = &state->view;
-    struct hm_id signer = hm_endorsement_signer(letter);
-    struct hm_permit *machine = &admission->machine;
-    struct hm_permit other;
+    struct hm_id signer = hm_endorsement_signer(endorsement);
+    struct hm_authorization *machine = &admission->machine;
+    struct hm_authorization other;
     bool may_sign =
         hm_authorization_get(view, hm_authorization_key_path(&signer), &admission->arena, &other) &&
         hm_authorization_get(view, hm_authorization_path("node", &other.name), &admission->arena,
                              machine) &&
-        hm_bytes_equal(machine->key.public_key, letter->signer) &&
+        hm_bytes_equal(machine->key.public_key, endorsement->signer) &&
         (hm_authorization_allows(machine, "nginx") || hm_authorization_allows(machine, "control"));
     struct hm_name name = hm_authorization_nginx_of(&machine->name);
     if (!may_sign) {
@@ -310,24 +310,25 @@ static bool plan_by_daemon(const struct hm_state *state, const struct hm_letter 
 static bool plan_admit(const struct hm_state *state, const struct hm_request_admit *request,
                        uint64_t time_ms, struct admission *admission, struct hm_outcome *out)
 {
-    const struct hm_letter *letter = &request->letter;
-    *admission = (struct admission){.name = request->member.name,
-                                    .key = {hm_key_id_in(&request->member.id), letter->public_key},
-                                    .addr = request->member.addr,
-                                    .wanted = hm_authorization_wanted(&request->member),
-                                    .time_ms = time_ms};
+    const struct hm_endorsement *endorsement = &request->endorsement;
+    *admission =
+        (struct admission){.name = request->member.name,
+                           .key = {hm_key_id_in(&request->member.id), endorsement->public_key},
+                           .addr = request->member.addr,
+                           .wanted = hm_authorization_wanted(&request->member),
+                           .time_ms = time_ms};
     if (!check_key(state, admission, out)) {
         return false;
     }
-    switch (letter->kind) {
+    switch (endorsement->kind) {
     case HM_ENDORSEMENT_JOINS:
-        return find_token(state, letter->signer, letter->certificate, admission, out) &&
+        return find_token(state, endorsement->signer, endorsement->certificate, admission, out) &&
                plan_by_token(state, admission, out);
     case HM_ENDORSEMENT_ROOT:
         admission->roles = admission->wanted;
         return check_name(state, admission, out);
     case HM_ENDORSEMENT_NGINX:
-        return plan_by_daemon(state, letter, admission, out);
+        return plan_by_daemon(state, endorsement, admission, out);
     default:
         hm_state_refuse(out, HM_BAD_ARGUMENT, "the letter is not for joining");
         return false;
@@ -402,7 +403,7 @@ static void make_room(struct hm_state *state, struct hm_outcome *out)
         return;
     }
     for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&arena)) {
-        struct hm_permit machine;
+        struct hm_authorization machine;
         if (hm_authorization_read(state->view.records.items[i], &arena, &machine) &&
             is_expired(&machine, state->time_ms)) {
             HM_APPEND(expired, count) = machine.key.id;
@@ -431,8 +432,8 @@ static void use_token(struct hm_state *state, struct admission *admission, struc
 
 static void bind_name(struct hm_state *state, struct admission *admission, struct hm_outcome *out)
 {
-    struct hm_permit machine;
-    const struct hm_permit *replaced = &admission->replaced;
+    struct hm_authorization machine;
+    const struct hm_authorization *replaced = &admission->replaced;
     if (replaced->name.size) {
         /* Only the daemon's key may be new. The new daemon can admit the same nginx key again. */
         hm_authorization_remove_key(state, replaced->nginx.id, HM_KEY_FORGOTTEN, out);
@@ -444,11 +445,11 @@ static void bind_name(struct hm_state *state, struct admission *admission, struc
         /* An nginx key that becomes a machine leaves the record of its former machine. */
         hm_authorization_remove_key(state, admission->key.id, HM_KEY_FORGOTTEN, out);
         make_room(state, out);
-        machine = (struct hm_permit){.name = admission->name,
-                                     .key = admission->key,
-                                     .addr = admission->addr,
-                                     .had = admission->own.had,
-                                     .away_ms = state->time_ms};
+        machine = (struct hm_authorization){.name = admission->name,
+                                            .key = admission->key,
+                                            .addr = admission->addr,
+                                            .had = admission->own.had,
+                                            .away_ms = state->time_ms};
     }
     /* The new key may be on the replaced machine, which still knows the secrets of its roles. */
     struct hm_role_set held = {.count = 0};
@@ -476,11 +477,11 @@ void hm_decide_admit(struct hm_state *state, const struct hm_request_admit *requ
                      struct hm_outcome *out)
 {
     HM_LOCAL(admission, admission);
-    struct hm_permit *machine = &admission.machine;
+    struct hm_authorization *machine = &admission.machine;
     if (!plan_admit(state, request, state->time_ms, &admission, out)) {
         return;
     }
-    if (request->letter.kind != HM_ENDORSEMENT_NGINX) {
+    if (request->endorsement.kind != HM_ENDORSEMENT_NGINX) {
         bind_name(state, &admission, out);
         return;
     }
@@ -495,7 +496,7 @@ void hm_state_authorize_control(struct hm_state *state, const struct hm_member *
                                 struct hm_bytes public_key, struct hm_outcome *out)
 {
     HM_LOCAL(admission, admission);
-    struct hm_permit holder;
+    struct hm_authorization holder;
     admission = (struct admission){.name = member->name,
                                    .key = {hm_key_id_in(&member->id), public_key},
                                    .addr = member->addr,
@@ -587,7 +588,7 @@ void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *re
     out->index = state->view.index;
     struct hm_message message =
         HM_MSG(enroll_answer, .cluster = state->view.cluster, .seen = request->addr,
-               .becomes_control = request->control && grants(&admission, "control"),
+               .becomes_control = request->control && grants_role(&admission, "control"),
                .roles = token->terms.roles,
                .roles_count = token->default_roles ? 0 : token->terms.roles_count);
     list_controls(&state->view, request, &admission.arena, &message.enroll_answer);

@@ -22,7 +22,7 @@ struct hm_allowed hm_state_allowed(const struct hm_records *records)
 }
 
 /* Returns true for the record with the key "ZONE ZONE", by which a zone allows its own domain. */
-static bool is_own(const struct hm_record *record)
+static bool is_zone_default(const struct hm_record *record)
 {
     struct hm_bytes zone = record->value;
     return record->key.size == 2 * zone.size + 1 && record->key.data[zone.size] == ' ' &&
@@ -60,14 +60,15 @@ static bool is_named(const struct hm_allowed *allowed, struct hm_bytes key)
 {
     return HM_FIND(allowed->records->items + allowed->first, allowed->end - allowed->first, record,
                    hm_bytes_equal((*record)->value, key) &&
-                       (!is_own(*record) || is_written(allowed, key))) != NULL;
+                       (!is_zone_default(*record) || is_written(allowed, key))) != NULL;
 }
 
 /* DNS and nginx compare names case-insensitively, so only the lowercase spelling can be claimed. */
 static bool is_vhost(struct hm_bytes key)
 {
-    return hm_name_is_vhost(key) && !HM_FIND(key.data, key.size, letter,
-                                             *letter <= ' ' || (*letter >= 'A' && *letter <= 'Z'));
+    return hm_name_is_vhost(key) &&
+           !HM_FIND(key.data, key.size, endorsement,
+                    *endorsement <= ' ' || (*endorsement >= 'A' && *endorsement <= 'Z'));
 }
 
 bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
@@ -94,13 +95,13 @@ void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes 
     }
     size_t used = (size_t)snprintf(reason, size, "%.*s is outside vhosts_allow (",
                                    hm_state_shown(key), (const char *)key.data);
-    struct hm_bytes told[HM_REASON_BYTES / 2]; /* each entry uses at least 2 bytes */
-    size_t told_count = 0;
+    struct hm_bytes reported[HM_REASON_BYTES / 2]; /* each entry uses at least 2 bytes */
+    size_t reported_count = 0;
     for (size_t i = allowed->first; i < allowed->end && used < size; i++) {
         struct hm_bytes suffix = allowed->records->items[i]->value;
         /* Several zones may allow the same suffix. */
-        if (!HM_FIND(told, told_count, one, hm_bytes_equal(*one, suffix))) {
-            told[told_count++] = suffix;
+        if (!HM_FIND(reported, reported_count, one, hm_bytes_equal(*one, suffix))) {
+            reported[reported_count++] = suffix;
             used += (size_t)snprintf(reason + used, size - used, "%s%.*s",
                                      i > allowed->first ? ", " : "", hm_state_shown(suffix),
                                      (const char *)suffix.data);

@@ -60,20 +60,21 @@ bool hm_authorization_put_lacking(const struct hm_member *wanted, const struct h
     return out->size > before;
 }
 
-uint8_t hm_authorization_roles_had(const struct hm_permit *permit)
+uint8_t hm_authorization_roles_had(const struct hm_authorization *authorization)
 {
-    unsigned had = permit->had;
-    if (hm_authorization_allows(permit, "control")) {
+    unsigned had = authorization->had;
+    if (hm_authorization_allows(authorization, "control")) {
         had |= HM_HAD_CONTROL | HM_HAD_ANY_ROLE;
     }
-    bool is_host = hm_authorization_allows(permit, HM_ROLE_HOST);
-    return (uint8_t)(had | (permit->roles_count > is_host ? HM_HAD_STATE : 0));
+    bool is_host = hm_authorization_allows(authorization, HM_ROLE_HOST);
+    return (uint8_t)(had | (authorization->roles_count > is_host ? HM_HAD_STATE : 0));
 }
 
-uint8_t hm_authorization_add_held_roles(const struct hm_permit *permit, struct hm_role_set *set)
+uint8_t hm_authorization_add_held_roles(const struct hm_authorization *authorization,
+                                        struct hm_role_set *set)
 {
-    hm_role_set_add(set, permit->held_roles, permit->held_roles_count);
-    HM_EACH(permit->roles, permit->roles_count, role) {
+    hm_role_set_add(set, authorization->held_roles, authorization->held_roles_count);
+    HM_EACH(authorization->roles, authorization->roles_count, role) {
         hm_role_set_add(set, role, !hm_name_is(&role->name, HM_ROLE_HOST));
     }
     return set->count == HM_AUTHORIZATION_ROLES_MAX ? HM_HAD_ANY_ROLE : 0;
@@ -129,13 +130,14 @@ struct hm_authorization_record_path hm_authorization_key_path(const struct hm_id
 }
 
 bool hm_authorization_read(const struct hm_record *record, struct hm_arena *arena,
-                           struct hm_permit *out)
+                           struct hm_authorization *out)
 {
     struct hm_message message;
-    if (!record || hm_message_decode_only(record->value, HM_MSG_permit, arena, &message) != HM_OK) {
+    if (!record ||
+        hm_message_decode_only(record->value, HM_MSG_authorization, arena, &message) != HM_OK) {
         return false;
     }
-    *out = message.permit;
+    *out = message.authorization;
     /* Copy the keys, because callers replace records while they still use the decoded values. */
     out->key.public_key = hm_arena_copy(arena, out->key.public_key);
     out->nginx.public_key = hm_arena_copy(arena, out->nginx.public_key);
@@ -143,43 +145,43 @@ bool hm_authorization_read(const struct hm_record *record, struct hm_arena *aren
 }
 
 bool hm_authorization_get(const struct hm_view *view, struct hm_authorization_record_path path,
-                          struct hm_arena *arena, struct hm_permit *out)
+                          struct hm_arena *arena, struct hm_authorization *out)
 {
     return hm_authorization_read(
         hm_records_of(&view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text)), arena, out);
 }
 
-struct hm_permit hm_authorization_nginx_part(const struct hm_permit *machine,
-                                             struct hm_arena *arena)
+struct hm_authorization hm_authorization_for_nginx_key(const struct hm_authorization *machine,
+                                                       struct hm_arena *arena)
 {
     struct hm_label *role = hm_arena_alloc(arena, 1, sizeof *role);
     role->name = hm_name_of("nginx");
-    return (struct hm_permit){.name = hm_authorization_nginx_of(&machine->name),
-                              .key = machine->nginx,
-                              .addr = machine->addr,
-                              .roles = role,
-                              .roles_count = 1,
-                              .had = HM_HAD_STATE,
-                              .token = machine->token};
+    return (struct hm_authorization){.name = hm_authorization_nginx_of(&machine->name),
+                                     .key = machine->nginx,
+                                     .addr = machine->addr,
+                                     .roles = role,
+                                     .roles_count = 1,
+                                     .had = HM_HAD_STATE,
+                                     .token = machine->token};
 }
 
 bool hm_authorization_of_key(const struct hm_view *view, const struct hm_id *id,
-                             struct hm_arena *arena, struct hm_permit *out)
+                             struct hm_arena *arena, struct hm_authorization *out)
 {
-    struct hm_permit found;
+    struct hm_authorization found;
     if (!hm_authorization_get(view, hm_authorization_key_path(id), arena, &found) ||
         (!found.revoked &&
          !hm_authorization_get(view, hm_authorization_path("node", &found.name), arena, &found))) {
         return false;
     }
-    *out = hm_id_fits(id, &found.nginx.id) ? hm_authorization_nginx_part(&found, arena) : found;
+    *out = hm_id_fits(id, &found.nginx.id) ? hm_authorization_for_nginx_key(&found, arena) : found;
     return true;
 }
 
 /* Finds the machine whose second key has the name STEM-nginx. A stem of the greatest length may be
  * the beginning of a longer name. */
 static bool find_nginx_machine(const struct hm_view *view, const struct hm_name *stem,
-                               struct hm_arena *arena, struct hm_permit *out)
+                               struct hm_arena *arena, struct hm_authorization *out)
 {
     struct hm_name scope = hm_name_of(HM_SCOPE_PERMITS);
     struct hm_authorization_record_path path = hm_authorization_path("node", stem);
@@ -201,10 +203,10 @@ static bool find_nginx_machine(const struct hm_view *view, const struct hm_name 
 }
 
 bool hm_authorization_of_name(const struct hm_view *view, const struct hm_name *name,
-                              struct hm_arena *arena, struct hm_permit *out)
+                              struct hm_arena *arena, struct hm_authorization *out)
 {
     struct hm_name machine;
-    struct hm_permit found;
+    struct hm_authorization found;
     if (hm_authorization_get(view, hm_authorization_path("node", name), arena, out)) {
         return true;
     }
@@ -212,14 +214,14 @@ bool hm_authorization_of_name(const struct hm_view *view, const struct hm_name *
         !find_nginx_machine(view, &machine, arena, &found)) {
         return false;
     }
-    *out = hm_authorization_nginx_part(&found, arena);
+    *out = hm_authorization_for_nginx_key(&found, arena);
     return true;
 }
 
 bool hm_authorization_is_revoked(const struct hm_view *view, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit entry;
+    struct hm_authorization entry;
     return hm_authorization_get(view, hm_authorization_key_path(id), &arena, &entry) &&
            entry.revoked;
 }
@@ -228,37 +230,40 @@ bool hm_authorization_is_collision(const struct hm_view *view, const struct hm_i
                                    struct hm_bytes public_key)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    return hm_authorization_of_key(view, key_id, &arena, &permit) &&
-           !hm_bytes_equal(permit.key.public_key, public_key);
+    struct hm_authorization authorization;
+    return hm_authorization_of_key(view, key_id, &arena, &authorization) &&
+           !hm_bytes_equal(authorization.key.public_key, public_key);
 }
 
-bool hm_authorization_restrict(const struct hm_view *view, const struct hm_member *asker,
+bool hm_authorization_restrict(const struct hm_view *view, const struct hm_member *requester,
                                struct hm_role_set *roles, struct hm_member *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    if (!hm_authorization_of_key(view, &asker->id, &arena, &permit) || permit.revoked) {
+    struct hm_authorization authorization;
+    if (!hm_authorization_of_key(view, &requester->id, &arena, &authorization) ||
+        authorization.revoked) {
         return false;
     }
     bool allows_any =
-        hm_authorization_allows(&permit, "control"); /* it could grant itself any role */
-    bool has_nginx = hm_member_has_role(asker, "nginx") &&
-                     (allows_any || hm_authorization_allows(&permit, "nginx"));
+        hm_authorization_allows(&authorization, "control"); /* it could grant itself any role */
+    bool has_nginx = hm_member_has_role(requester, "nginx") &&
+                     (allows_any || hm_authorization_allows(&authorization, "nginx"));
     roles->count = 0;
-    HM_EACH(asker->roles, asker->roles_count, role) {
+    HM_EACH(requester->roles, requester->roles_count, role) {
         /* Without nginx, this pseudo-role would give a plain host all records. */
-        bool is_allowed = hm_name_is(&role->name, HM_NGINX_NO_SITES)
-                              ? has_nginx
-                              : allows_any || hm_authorization_allows(&permit, role->name.text);
+        bool is_allowed =
+            hm_name_is(&role->name, HM_NGINX_NO_SITES)
+                ? has_nginx
+                : allows_any || hm_authorization_allows(&authorization, role->name.text);
         if (is_allowed && !hm_name_is(&role->name, HM_ROLE_LITE)) {
             hm_role_set_add(roles, role, 1);
         }
     }
-    *out = *asker;
+    *out = *requester;
     out->roles = roles->items;
     out->roles_count = roles->count;
-    if (is_plain_host(out) && !allows_any && !hm_authorization_allows(&permit, HM_ROLE_STATE)) {
+    if (is_plain_host(out) && !allows_any &&
+        !hm_authorization_allows(&authorization, HM_ROLE_STATE)) {
         out->feeds = 0;
     }
     return true;

@@ -1,6 +1,6 @@
 /* Authorization records: which machines may be members, and with which roles
  * (docs/security/node-keys.md). They are records of scope permits, whose values are messages
- * `permit`. Names in their keys are in lower case.
+ * `authorization`. Names in their keys are in lower case.
  *
  *   node/NAME      the authorization record of a machine
  *   key/KEY        `name` is the machine that has this key; with `revoked`, the deny list
@@ -41,15 +41,17 @@ struct hm_role_set hm_authorization_wanted(const struct hm_member *member);
 /* Appends the roles that `wanted` needs and `has` lacks, each after a space. False: none. */
 bool hm_authorization_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
                                   struct hm_buf *out);
-static inline bool hm_authorization_allows(const struct hm_permit *permit, const char *role)
+static inline bool hm_authorization_allows(const struct hm_authorization *authorization,
+                                           const char *role)
 {
-    return hm_roles_have(permit->roles, permit->roles_count, role);
+    return hm_roles_have(authorization->roles, authorization->roles_count, role);
 }
 /* Returns the HM_HAD_* bits for the current and all earlier roles of the machine. */
-uint8_t hm_authorization_roles_had(const struct hm_permit *permit);
+uint8_t hm_authorization_roles_had(const struct hm_authorization *authorization);
 /* Adds the current and all earlier roles of the machine, except host, to `set`. Returns
  * HM_HAD_ANY_ROLE if the set is then full and may therefore be incomplete, and otherwise 0. */
-uint8_t hm_authorization_add_held_roles(const struct hm_permit *permit, struct hm_role_set *set);
+uint8_t hm_authorization_add_held_roles(const struct hm_authorization *authorization,
+                                        struct hm_role_set *set);
 
 /* Returns the name of the node in a machine's nginx instance. */
 struct hm_name hm_authorization_nginx_of(const struct hm_name *machine);
@@ -68,30 +70,30 @@ struct hm_authorization_record_path hm_authorization_key_path(const struct hm_id
 struct hm_range hm_authorization_range(const struct hm_view *view, const char *word);
 /* Decodes a record into `arena`. Returns false if `record` is NULL or malformed. */
 bool hm_authorization_read(const struct hm_record *record, struct hm_arena *arena,
-                           struct hm_permit *out);
+                           struct hm_authorization *out);
 /* Decodes the record at `path` into `arena`. Returns false if there is no such record. */
 bool hm_authorization_get(const struct hm_view *view, struct hm_authorization_record_path path,
-                          struct hm_arena *arena, struct hm_permit *out);
+                          struct hm_arena *arena, struct hm_authorization *out);
 /* Returns the authorization of a machine's nginx key: the name NAME-nginx and role nginx. */
-struct hm_permit hm_authorization_nginx_part(const struct hm_permit *machine,
-                                             struct hm_arena *arena);
+struct hm_authorization hm_authorization_for_nginx_key(const struct hm_authorization *machine,
+                                                       struct hm_arena *arena);
 /* Finds the authorization for a node ID or key ID: the machine's record, the nginx part of that
  * record, or an entry of the deny list. Returns false if the key is unknown. */
 bool hm_authorization_of_key(const struct hm_view *view, const struct hm_id *id,
-                             struct hm_arena *arena, struct hm_permit *out);
+                             struct hm_arena *arena, struct hm_authorization *out);
 /* Finds the authorization for a node name, ignoring the deny list. Returns false if the name is
  * not bound to a key. */
 bool hm_authorization_of_name(const struct hm_view *view, const struct hm_name *name,
-                              struct hm_arena *arena, struct hm_permit *out);
+                              struct hm_arena *arena, struct hm_authorization *out);
 /* Returns true if the key of this node ID is on the deny list. */
 bool hm_authorization_is_revoked(const struct hm_view *view, const struct hm_id *id);
 /* Returns true if `key_id` already belongs to a different public key. A key ID has only 96 bits. */
 bool hm_authorization_is_collision(const struct hm_view *view, const struct hm_id *key_id,
                                    struct hm_bytes public_key);
 
-/* Sets `out` to `asker` without the roles that are not authorized. `roles` provides the storage
+/* Sets `out` to `requester` without the roles that are not authorized. `roles` provides the storage
  * for the roles of `out`. Returns false if the key is not authorized or was revoked. */
-bool hm_authorization_restrict(const struct hm_view *view, const struct hm_member *asker,
+bool hm_authorization_restrict(const struct hm_view *view, const struct hm_member *requester,
                                struct hm_role_set *roles, struct hm_member *out);
 /* Returns true, with the refusal in `out`, if the lite client may not register. */
 bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,

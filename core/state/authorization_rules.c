@@ -20,10 +20,11 @@ static const struct hm_record *find_record(const struct hm_view *view,
 }
 
 void hm_authorization_put(struct hm_state *state, struct hm_authorization_record_path path,
-                          const struct hm_permit *permit, struct hm_outcome *out)
+                          const struct hm_authorization *authorization, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, bytes);
-    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_permit, .permit = *permit});
+    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_authorization,
+                                                   .authorization = *authorization});
     struct hm_bytes value = hm_buf_view(&bytes);
     const struct hm_record *old = find_record(&state->view, &path);
     if (!old || !hm_bytes_equal(old->value, value)) {
@@ -58,12 +59,12 @@ void hm_state_set_result(struct hm_state *state, const struct hm_message *result
     out->data = hm_buf_view(&state->outcome_data);
 }
 
-void hm_authorization_put_machine(struct hm_state *state, struct hm_permit machine,
+void hm_authorization_put_machine(struct hm_state *state, struct hm_authorization machine,
                                   struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit before = {0};
-    const struct hm_permit entry = {.name = machine.name};
+    struct hm_authorization before = {0};
+    const struct hm_authorization entry = {.name = machine.name};
     struct hm_authorization_record_path path = hm_authorization_path("node", &machine.name);
     (void)hm_authorization_get(&state->view, path, &arena, &before);
     bool may_control = hm_authorization_allows(&machine, "control");
@@ -97,7 +98,7 @@ void hm_authorization_trim(struct hm_state *state, const char *word, size_t most
     }
     for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&arena)) {
         const struct hm_record *record = state->view.records.items[i];
-        struct hm_permit entry;
+        struct hm_authorization entry;
         bool is_removable = hm_authorization_read(record, &arena, &entry) && entry.revoked &&
                             !(entry.had & HM_HAD_CONTROL);
         if (is_removable && entry.away_ms < oldest_ms &&
@@ -109,24 +110,26 @@ void hm_authorization_trim(struct hm_state *state, const char *word, size_t most
 }
 
 /* Deletes one key's entry or moves it to the deny list, and removes the key's member. */
-static void retire_key(struct hm_state *state, struct hm_permit permit, enum hm_key_fate fate,
-                       struct hm_outcome *out)
+static void retire_key(struct hm_state *state, struct hm_authorization authorization,
+                       enum hm_key_fate fate, struct hm_outcome *out)
 {
-    const struct hm_member *member = hm_members_find_name(&state->view.members, &permit.name);
+    const struct hm_member *member =
+        hm_members_find_name(&state->view.members, &authorization.name);
     struct hm_id id = member ? member->id : (struct hm_id){{0}};
     if (fate == HM_KEY_DENIED) {
-        permit.revoked = true;
-        permit.away_ms = state->time_ms;
-        permit.nginx = (struct hm_permitted_key){0};
-        hm_authorization_put(state, hm_authorization_key_path(&permit.key.id), &permit, out);
+        authorization.revoked = true;
+        authorization.away_ms = state->time_ms;
+        authorization.nginx = (struct hm_permitted_key){0};
+        hm_authorization_put(state, hm_authorization_key_path(&authorization.key.id),
+                             &authorization, out);
         hm_authorization_trim(state, "key", 3 * HM_AUTHORIZATIONS_MAX,
                               out); /* two keys for each machine */
     } else {
-        delete_record(state, hm_authorization_key_path(&permit.key.id), out);
+        delete_record(state, hm_authorization_key_path(&authorization.key.id), out);
     }
-    hm_state_forget_consumer(state, &permit, out);
-    if (hm_id_fits(&id, &permit.key.id)) {
-        hm_state_keep_last_nginx(state, &permit.name, out);
+    hm_state_forget_consumer(state, &authorization, out);
+    if (hm_id_fits(&id, &authorization.key.id)) {
+        hm_state_keep_last_nginx(state, &authorization.name, out);
         hm_state_remove_member(state, &id, HM_GOING_LEFT, out);
     }
 }
@@ -135,8 +138,8 @@ void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum 
                                  struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit entry;
-    struct hm_permit machine;
+    struct hm_authorization entry;
+    struct hm_authorization machine;
     if (!hm_authorization_get(&state->view, hm_authorization_key_path(&key), &arena, &entry) ||
         entry.revoked ||
         !hm_authorization_get(&state->view, hm_authorization_path("node", &entry.name), &arena,
@@ -144,7 +147,7 @@ void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum 
         return;
     }
     if (!hm_id_is_none(&machine.nginx.id)) {
-        retire_key(state, hm_authorization_nginx_part(&machine, &arena), fate, out);
+        retire_key(state, hm_authorization_for_nginx_key(&machine, &arena), fate, out);
     }
     if (hm_id_fits(&key, &machine.nginx.id)) {
         machine.nginx = (struct hm_permitted_key){0};
@@ -161,7 +164,7 @@ void hm_state_note_authorization(struct hm_state *state, const struct hm_member 
                                  bool has_left, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit machine;
+    struct hm_authorization machine;
     struct hm_role_set roles = {.count = 0};
     uint64_t index = out->index;
     if (!hm_authorization_get(&state->view, hm_authorization_path("node", &member->name), &arena,
@@ -209,17 +212,17 @@ static bool refuses_lite(const struct hm_view *view, const struct hm_name *name,
                          struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
+    struct hm_authorization authorization;
     struct hm_name machine;
-    if (hm_authorization_of_name(view, name, &arena, &permit) ||
+    if (hm_authorization_of_name(view, name, &arena, &authorization) ||
         hm_authorization_is_nginx_name(name, &machine)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s is reserved for a node", name->text);
         return true;
     }
     bool is_authorized =
-        hm_authorization_get(view, hm_authorization_path("lite", name), &arena, &permit) &&
-        hm_id_equal(&permit.key.id, id) &&
-        (!key || hm_bytes_equal(permit.key.public_key, hm_lite_key_bytes(key)));
+        hm_authorization_get(view, hm_authorization_path("lite", name), &arena, &authorization) &&
+        hm_id_equal(&authorization.key.id, id) &&
+        (!key || hm_bytes_equal(authorization.key.public_key, hm_lite_key_bytes(key)));
     if (is_authorized || hm_authorization_allows_all_lites(view)) {
         return false;
     }
@@ -260,7 +263,7 @@ static void authorize_registered_lites(struct hm_state *state, struct hm_outcome
     for (struct hm_lite lite; hm_view_next_lite(&state->view, &name, &lite);) {
         HM_LOCAL(hm_buf, value);
         struct hm_authorization_record_path path = hm_authorization_path("lite", &lite.name);
-        hm_message_encode(&value, &HM_MSG(permit, .name = lite.name,
+        hm_message_encode(&value, &HM_MSG(authorization, .name = lite.name,
                                           .key = {lite.id, hm_lite_key_bytes(&lite.key)}));
         changes[count++] = (struct hm_change){hm_name_of(HM_SCOPE_PERMITS),
                                               hm_arena_copy(&arena, hm_bytes_of_text(path.text)),
@@ -279,7 +282,7 @@ static void allow_lite(struct hm_state *state, const struct hm_request_allow *re
                        struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit machine;
+    struct hm_authorization machine;
     struct hm_lite former;
     struct hm_bytes public_key = hm_lite_key_bytes(&request->lite);
     struct hm_id key_id = hm_key_id_of_public(public_key.data);
@@ -287,7 +290,7 @@ static void allow_lite(struct hm_state *state, const struct hm_request_allow *re
         authorize_registered_lites(state, out);
         delete_record(state, all_lites, out);
     } else if (request->name.size == 0) {
-        hm_authorization_put(state, all_lites, &(struct hm_permit){0}, out);
+        hm_authorization_put(state, all_lites, &(struct hm_authorization){0}, out);
     } else if (request->undo || !hm_name_is_label(&request->name) ||
                hm_id_is_none(&request->lite.first)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "a lite client needs a DNS label as name, and a key");
@@ -296,7 +299,8 @@ static void allow_lite(struct hm_state *state, const struct hm_request_allow *re
     } else {
         hm_authorization_put(
             state, hm_authorization_path("lite", &request->name),
-            &(struct hm_permit){.name = request->name, .key = {hm_lite_id_of(&key_id), public_key}},
+            &(struct hm_authorization){.name = request->name,
+                                       .key = {hm_lite_id_of(&key_id), public_key}},
             out);
         if (hm_view_lite(&state->view, &request->name, &former) &&
             !hm_lite_key_equal(&former.key, &request->lite)) {
@@ -310,7 +314,7 @@ static void allow_lite(struct hm_state *state, const struct hm_request_allow *re
 /* Returns a role of the request that the machine's node or its nginx instance is using; or NULL. */
 static const struct hm_label *find_used_role(const struct hm_view *view,
                                              const struct hm_request_allow *request,
-                                             const struct hm_permit *machine)
+                                             const struct hm_authorization *machine)
 {
     struct hm_name nginx = hm_authorization_nginx_of(&machine->name);
     const struct hm_member *member = hm_members_find_name(&view->members, &machine->name);
@@ -331,7 +335,7 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
                      struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit machine;
+    struct hm_authorization machine;
     struct hm_role_set roles = {.count = 0};
     const struct hm_label *used;
     if (hm_roles_have(request->roles, request->roles_count, HM_ROLE_LITE)) {
@@ -360,5 +364,6 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         !hm_authorization_allows(&machine, "control")) {
         hm_authorization_remove_key(state, machine.nginx.id, HM_KEY_FORGOTTEN, out);
     }
-    hm_state_set_result(state, &(struct hm_message){.kind = HM_MSG_permit, .permit = machine}, out);
+    hm_state_set_result(
+        state, &(struct hm_message){.kind = HM_MSG_authorization, .authorization = machine}, out);
 }

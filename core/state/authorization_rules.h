@@ -6,9 +6,9 @@
 
 /* Writes a record of scope permits, unless it is unchanged. */
 void hm_authorization_put(struct hm_state *state, struct hm_authorization_record_path path,
-                          const struct hm_permit *permit, struct hm_outcome *out);
+                          const struct hm_authorization *authorization, struct hm_outcome *out);
 /* Writes the record of a machine, and the entries by which its keys are found. */
-void hm_authorization_put_machine(struct hm_state *state, struct hm_permit machine,
+void hm_authorization_put_machine(struct hm_state *state, struct hm_authorization machine,
                                   struct hm_outcome *out);
 
 /* What becomes of a key that loses its authorization. */

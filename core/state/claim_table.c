@@ -40,7 +40,7 @@ static uint32_t find_wanted(const struct hm_claims *claims, struct hm_bytes key,
                              hm_name_equal(&claims->wanted[at].claim.owner, owner));
 }
 
-static void want(struct hm_claims *claims, const struct hm_claim *claim)
+static void add_wanted(struct hm_claims *claims, const struct hm_claim *claim)
 {
     uint32_t at = find_wanted(claims, claim->key, &claim->owner);
     if (at == HM_INDEX_END) {
@@ -117,7 +117,7 @@ void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const str
     for (uint32_t i = 0; i < count; i++) {
         claimed->list[i] =
             (struct hm_claim){.key = hm_bytes_copy(list[i].key), .owner = list[i].owner};
-        want(claims, &list[i]);
+        add_wanted(claims, &list[i]);
     }
 }
 

@@ -61,19 +61,19 @@ static bool is_last_nginx(const struct hm_state *state, const struct hm_record *
                     *other != record && is_nginx_for_sites(*other));
 }
 
-void hm_state_forget_consumer(struct hm_state *state, const struct hm_permit *permit,
+void hm_state_forget_consumer(struct hm_state *state, const struct hm_authorization *authorization,
                               struct hm_outcome *out)
 {
-    struct hm_name lower = hm_name_lower(&permit->name);
+    struct hm_name lower = hm_name_lower(&authorization->name);
     const struct hm_record *record = find_consumer(state, hm_name_bytes(&lower));
-    if (record && hm_authorization_roles_had(permit) && is_failed(record, &permit->addr) &&
-        !is_last_nginx(state, record)) {
+    if (record && hm_authorization_roles_had(authorization) &&
+        is_failed(record, &authorization->addr) && !is_last_nginx(state, record)) {
         hm_state_emit_record(state, HM_SCOPE_CONSUMERS, hm_name_bytes(&lower), NULL, out);
     }
 }
 
 /* Removes the oldest record of a failed consumer if there are more than FAILED_MAX. */
-static void trim(struct hm_state *state, struct hm_outcome *out)
+static void trim_failed_consumers(struct hm_state *state, struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
     struct hm_name scope = hm_name_of(HM_SCOPE_CONSUMERS);
@@ -100,7 +100,7 @@ static void mark_failed(struct hm_state *state, const struct hm_record *record, 
     if (hm_message_decode_only(record->value, HM_MSG_consumer, &arena, &message) == HM_OK) {
         message.consumer.failed = true;
         put_consumer(state, key, &message.consumer, out);
-        trim(state, out);
+        trim_failed_consumers(state, out);
     }
 }
 
@@ -127,7 +127,7 @@ static void replace_last_nginx(struct hm_state *state, struct hm_bytes key, stru
     }
 }
 
-void hm_state_place_consumer(struct hm_state *state, const struct hm_member *member,
+void hm_state_write_consumer(struct hm_state *state, const struct hm_member *member,
                              struct hm_outcome *out)
 {
     struct hm_name name = hm_name_lower(&member->name);
@@ -141,12 +141,12 @@ void hm_state_place_consumer(struct hm_state *state, const struct hm_member *mem
         replace_last_nginx(state, key, out);
     } else {
         HM_LOCAL(hm_arena, arena);
-        struct hm_permit permit;
+        struct hm_authorization authorization;
         struct hm_id its = hm_key_id_in(&member->id);
-        if (hm_authorization_of_key(&state->view, &its, &arena, &permit)) {
-            permit.name = name;
-            permit.addr = member->addr;
-            hm_state_forget_consumer(state, &permit, out);
+        if (hm_authorization_of_key(&state->view, &its, &arena, &authorization)) {
+            authorization.name = name;
+            authorization.addr = member->addr;
+            hm_state_forget_consumer(state, &authorization, out);
         }
         hm_state_displace_consumer(state, &name, false, out);
     }

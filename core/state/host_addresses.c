@@ -30,7 +30,7 @@ static void note_brake(struct hm_state *state, const struct hm_change *change)
     }
 }
 
-void hm_state_note_places(struct hm_state *state, const struct hm_message *body)
+void hm_state_note_host_addresses(struct hm_state *state, const struct hm_message *body)
 {
     switch ((int)body->kind) {
     case HM_MSG_member_changed:
@@ -57,25 +57,25 @@ void hm_state_note_places(struct hm_state *state, const struct hm_message *body)
 }
 
 /* Finds the name and address of a host with a config. */
-static bool find_place(const struct hm_view *view, const struct hm_moved *moved,
-                       struct hm_host_place *out)
+static bool find_host_address(const struct hm_view *view, const struct hm_moved *moved,
+                              struct hm_host_address *out)
 {
     const struct hm_member *member = hm_members_find(&view->members, &moved->id);
-    struct hm_host_place known = {.name = moved->lite};
+    struct hm_host_address known = {.name = moved->lite};
     struct hm_braked braked;
     struct hm_lite lite;
     if (member) {
-        *out = (struct hm_host_place){.name = member->name, .addr = member->addr};
+        *out = (struct hm_host_address){.name = member->name, .addr = member->addr};
         return true;
     }
     if (hm_view_braked(view, &moved->id, &braked)) {
-        *out = (struct hm_host_place){.name = braked.name, .addr = braked.addr, .braked = true};
+        *out = (struct hm_host_address){.name = braked.name, .addr = braked.addr, .braked = true};
         return true;
     }
     /* When the removal brake releases a lite client, the name comes from its old record. */
-    bool named = known.name.size || hm_view_place(view, &moved->id, &known);
+    bool named = known.name.size || hm_view_host_address(view, &moved->id, &known);
     if (named && hm_view_lite(view, &known.name, &lite) && hm_id_equal(&lite.id, &moved->id)) {
-        *out = (struct hm_host_place){.name = lite.name, .addr = lite.addr};
+        *out = (struct hm_host_address){.name = lite.name, .addr = lite.addr};
         return true;
     }
     return false;
@@ -88,13 +88,13 @@ static bool find_change(const struct hm_view *view, const struct hm_moved *moved
 {
     struct hm_name hosts = hm_name_of(HM_SCOPE_HOSTS);
     struct hm_name places = hm_name_of(HM_SCOPE_HOST_ADDRESSES);
-    struct hm_message place = HM_MSG(host_place);
+    struct hm_message place = HM_MSG(host_address);
     struct hm_bytes key =
         hm_bytes_of_text(hm_id_format(&moved->id, hm_arena_alloc(arena, 1, HM_ID_TEXT_BYTES)));
     const struct hm_record *known = hm_records_find(&view->records, &places, key);
     *out = (struct hm_change){.scope = places, .key = key};
     if (!hm_records_find(&view->records, &hosts, key) ||
-        !find_place(view, moved, &place.host_place)) {
+        !find_host_address(view, moved, &place.host_address)) {
         return known != NULL;
     }
     HM_LOCAL(hm_buf, bytes);
@@ -109,7 +109,7 @@ static bool find_change(const struct hm_view *view, const struct hm_moved *moved
     return differs;
 }
 
-void hm_state_write_places(struct hm_state *state, struct hm_outcome *out)
+void hm_state_write_host_addresses(struct hm_state *state, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     uint64_t index = out->index;

@@ -14,13 +14,13 @@ static void emit_member(struct hm_state *state, const struct hm_message *body,
 {
     hm_state_emit(state, body, out);
     uint64_t index = out->index;
-    hm_state_place_consumer(state, member, out);
+    hm_state_write_consumer(state, member, out);
     hm_state_note_authorization(state, member, true, false, out);
     out->index = index;
 }
 
-void hm_decide_found(struct hm_state *state, const struct hm_request_found *request,
-                     struct hm_outcome *out)
+void hm_decide_bootstrap(struct hm_state *state, const struct hm_request_bootstrap *request,
+                         struct hm_outcome *out)
 {
     if (state->view.cluster) {
         hm_state_refuse(out, HM_EXISTS, "the cluster already exists");
@@ -29,10 +29,10 @@ void hm_decide_found(struct hm_state *state, const struct hm_request_found *requ
     state->view.cluster = request->cluster;
     hm_state_emit(state,
                   &HM_MSG(epoch_raised, .epoch = HM_EPOCH_FIRST, .history = request->history), out);
-    hm_state_authorize_control(state, &request->founder, request->key, out);
-    struct hm_message joined = HM_MSG(member_joined, .member = request->founder);
+    hm_state_authorize_control(state, &request->first_member, request->key, out);
+    struct hm_message joined = HM_MSG(member_joined, .member = request->first_member);
     joined.member_joined.member.joined = state->view.index + 1;
-    emit_member(state, &joined, &request->founder, out);
+    emit_member(state, &joined, &request->first_member, out);
 }
 
 /* Recovery removes all other control nodes, and any member that has the survivor's address or
@@ -86,9 +86,9 @@ static bool same_roles(const struct hm_member *a, const struct hm_member *b)
  * address, name, roles, release or feeds changed. Every start of a control node is recorded, so
  * that a voter can detect that its disk was rolled back and that it has lost its votes. */
 static void decide_return(struct hm_state *state, const struct hm_member *known,
-                          const struct hm_member *asker, struct hm_outcome *out)
+                          const struct hm_member *requester, struct hm_outcome *out)
 {
-    if (asker->boot < known->boot) {
+    if (requester->boot < known->boot) {
         hm_state_refuse(out, HM_STALE,
                         "the data directory of node %s was rolled back: the cluster has recorded a "
                         "later start",
@@ -96,88 +96,88 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
         return;
     }
     /* Another release may support a higher feature level, or subscribe to other feeds. */
-    bool same_release = known->feature == asker->feature && known->feeds == asker->feeds;
-    if (same_release && hm_addr_equal(&known->addr, &asker->addr) && same_roles(known, asker) &&
-        hm_name_equal(&known->name, &asker->name)) {
+    bool same_release = known->feature == requester->feature && known->feeds == requester->feeds;
+    if (same_release && hm_addr_equal(&known->addr, &requester->addr) &&
+        same_roles(known, requester) && hm_name_equal(&known->name, &requester->name)) {
         out->index = known->joined;
-        if (known->boot != asker->boot && hm_member_has_role(asker, "control")) {
-            hm_state_emit(
-                state,
-                &HM_MSG(member_started, .id = asker->id, .name = asker->name, .boot = asker->boot),
-                out);
+        if (known->boot != requester->boot && hm_member_has_role(requester, "control")) {
+            hm_state_emit(state,
+                          &HM_MSG(member_started, .id = requester->id, .name = requester->name,
+                                  .boot = requester->boot),
+                          out);
         }
         return;
     }
-    bool ends_host = hm_member_has_role(known, "host") && !hm_member_has_role(asker, "host");
-    struct hm_message changed = HM_MSG(member_changed, .member = *asker);
+    bool ends_host = hm_member_has_role(known, "host") && !hm_member_has_role(requester, "host");
+    struct hm_message changed = HM_MSG(member_changed, .member = *requester);
     changed.member_changed.member.joined = known->joined;
-    emit_member(state, &changed, asker, out);
-    if (ends_host && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &asker->id)) {
+    emit_member(state, &changed, requester, out);
+    if (ends_host && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &requester->id)) {
         uint64_t index = out->index; /* without role host, the node cannot withdraw its services */
-        hm_state_keep_rules(state, &asker->id, out);
-        hm_state_emit(state, &HM_MSG(host_removed, .host = asker->id), out);
-        hm_state_change_claims(state, (struct hm_claims_change){.host = &asker->id}, out);
+        hm_state_keep_rules(state, &requester->id, out);
+        hm_state_emit(state, &HM_MSG(host_removed, .host = requester->id), out);
+        hm_state_change_claims(state, (struct hm_claims_change){.host = &requester->id}, out);
         out->index = index;
     }
 }
 
 /* A key has one name, and a name has one member, so a key never has two members. */
-static bool has_its_name(const struct hm_view *view, const struct hm_member *asker)
+static bool has_its_name(const struct hm_view *view, const struct hm_member *requester)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    return hm_authorization_of_key(view, &asker->id, &arena, &permit) &&
-           hm_name_equal_nocase(&permit.name, &asker->name);
+    struct hm_authorization authorization;
+    return hm_authorization_of_key(view, &requester->id, &arena, &authorization) &&
+           hm_name_equal_nocase(&authorization.name, &requester->name);
 }
 
 void hm_decide_join(struct hm_state *state, const struct hm_request_join *request,
                     struct hm_outcome *out)
 {
     struct hm_member allowed = request->member;
-    const struct hm_member *asker = &allowed;
+    const struct hm_member *requester = &allowed;
     struct hm_role_set roles;
     const struct hm_members *members = &state->view.members;
-    const struct hm_member *holder = hm_members_find_name(members, &asker->name);
-    const struct hm_member *neighbour = hm_members_find_addr(members, &asker->addr);
+    const struct hm_member *holder = hm_members_find_name(members, &requester->name);
+    const struct hm_member *neighbour = hm_members_find_addr(members, &requester->addr);
     struct hm_lite lite;
     char text[HM_ADDR_TEXT_BYTES];
     if (request->cluster && request->cluster != state->view.cluster) {
         hm_state_refuse(out, HM_WRONG_CLUSTER,
                         "node %s belongs to cluster %016llx, but this is cluster %016llx",
-                        asker->name.text, (unsigned long long)request->cluster,
+                        requester->name.text, (unsigned long long)request->cluster,
                         (unsigned long long)state->view.cluster);
-    } else if (asker->feature < state->feature) {
+    } else if (requester->feature < state->feature) {
         hm_state_refuse(out, HM_WRONG_FEATURE,
                         "the cluster requires feature level %u, but node %s has level %u",
-                        state->feature, asker->name.text, asker->feature);
-    } else if (!hm_name_is_label(&asker->name) || hm_addr_is_none(&asker->addr) ||
-               hm_id_is_none(&asker->id)) {
+                        state->feature, requester->name.text, requester->feature);
+    } else if (!hm_name_is_label(&requester->name) || hm_addr_is_none(&requester->addr) ||
+               hm_id_is_none(&requester->id)) {
         hm_state_refuse(
             out, HM_BAD_ARGUMENT,
             "a member must have an ID, an address, and a name that is a valid DNS label");
-    } else if (!has_its_name(&state->view, asker) ||
+    } else if (!has_its_name(&state->view, requester) ||
                !hm_authorization_restrict(&state->view, &request->member, &roles, &allowed)) {
         hm_state_refuse(out, HM_REMOVED, "the node's key is not authorized for the name %s",
-                        asker->name.text);
-    } else if (holder && !hm_id_equal(&holder->id, &asker->id)) {
+                        requester->name.text);
+    } else if (holder && !hm_id_equal(&holder->id, &requester->id)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s is in use by the member at %s",
-                        asker->name.text, hm_addr_format(&holder->addr, text));
-    } else if (hm_view_lite(&state->view, &asker->name, &lite)) {
+                        requester->name.text, hm_addr_format(&holder->addr, text));
+    } else if (hm_view_lite(&state->view, &requester->name, &lite)) {
         hm_state_refuse(out, HM_NAME_TAKEN, "name %s is in use by the lite client at %s",
-                        asker->name.text, hm_addr_format(&lite.addr, text));
-    } else if (neighbour && !hm_id_equal(&neighbour->id, &asker->id)) {
+                        requester->name.text, hm_addr_format(&lite.addr, text));
+    } else if (neighbour && !hm_id_equal(&neighbour->id, &requester->id)) {
         hm_state_refuse(out, HM_EXISTS, "address %s is in use by member %s",
-                        hm_addr_format(&asker->addr, text), neighbour->name.text);
-    } else if (hm_members_find(members, &asker->id)) {
-        decide_return(state, hm_members_find(members, &asker->id), asker, out);
+                        hm_addr_format(&requester->addr, text), neighbour->name.text);
+    } else if (hm_members_find(members, &requester->id)) {
+        decide_return(state, hm_members_find(members, &requester->id), requester, out);
     } else {
-        struct hm_message joined = HM_MSG(member_joined, .member = *asker);
-        hm_state_unbrake(state, asker, out);
+        struct hm_message joined = HM_MSG(member_joined, .member = *requester);
+        hm_state_unbrake(state, requester, out);
         joined.member_joined.member.joined = state->view.index + 1;
-        emit_member(state, &joined, asker, out);
+        emit_member(state, &joined, requester, out);
         /* Start the session at this sequence number. Retries of requests from before the
          * member's removal are rejected, because they may already have been applied. */
-        hm_sessions_begin(state->sessions, &asker->id, request->seq, state->time_ms);
+        hm_sessions_begin(state->sessions, &requester->id, request->seq, state->time_ms);
     }
 }
 

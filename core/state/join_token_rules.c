@@ -9,7 +9,7 @@
 
 #define HM_STATE_TOKEN_USES_MAX 1000u                 /* unless offline or ephemeral */
 #define HM_STATE_TOKEN_LASTS_MS (7 * HM_TOKEN_DAY_MS) /* unless offline or ephemeral */
-#define KEPT_MS                 HM_TOKEN_DAY_MS /* after expiry, so that errors can report it */
+#define RETENTION_MS            HM_TOKEN_DAY_MS /* after expiry, so that errors can report it */
 #define MACHINES_MAX            64u             /* the limit of struct token_view */
 
 uint32_t hm_state_token_id(struct hm_bytes public_key)
@@ -94,7 +94,7 @@ void hm_state_put_token(struct hm_state *state, const struct hm_token_record *to
 
 static bool is_obsolete(const struct hm_token_record *token, uint64_t time_ms)
 {
-    return token->terms.until_ms + KEPT_MS <= time_ms;
+    return token->terms.until_ms + RETENTION_MS <= time_ms;
 }
 
 static bool is_online(const struct hm_token_record *token, uint64_t)
@@ -242,7 +242,7 @@ static void list_machines(const struct hm_view *view, struct hm_arena *arena,
     HM_LOCAL(hm_arena, scratch);
     struct hm_range all = hm_authorization_range(view, "node");
     for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&scratch)) {
-        struct hm_permit machine;
+        struct hm_authorization machine;
         if (!hm_authorization_read(view->records.items[i], &scratch, &machine)) {
             continue;
         }

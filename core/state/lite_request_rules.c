@@ -26,7 +26,7 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
                           struct hm_outcome *out)
 {
     if (!expired) {
-        hm_state_forget_fallen(state, &lite->id);
+        hm_state_forget_recent_failure(state, &lite->id);
     }
     hm_state_unbrake_lite(state, &lite->id, out);
     hm_state_keep_rules(state, &lite->id, out);
@@ -39,26 +39,26 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
 }
 
 /* Returns true, with the refusal in `out`, if another host has the name or the ID. */
-static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
+static bool is_taken(const struct hm_state *state, const struct hm_lite *requester,
                      const struct hm_lite *known, bool have_known, struct hm_outcome *out)
 {
-    const struct hm_member *holder = hm_members_find_name(&state->view.members, &asker->name);
+    const struct hm_member *holder = hm_members_find_name(&state->view.members, &requester->name);
     HM_LOCAL(hm_arena, arena);
     struct hm_host_state other;
     if (holder) {
         hm_state_refuse(out, HM_NAME_TAKEN,
                         "name %s is in use by the member at %s; the name is released when that "
                         "member leaves or fails",
-                        asker->name.text, HM_ADDR_TEXT(&holder->addr));
-    } else if (have_known && (!hm_id_equal(&known->id, &asker->id) ||
-                              !hm_lite_key_equal(&known->key, &asker->key))) {
+                        requester->name.text, HM_ADDR_TEXT(&holder->addr));
+    } else if (have_known && (!hm_id_equal(&known->id, &requester->id) ||
+                              !hm_lite_key_equal(&known->key, &requester->key))) {
         hm_state_refuse(out, HM_NAME_TAKEN,
                         "name %s is in use by the lite client at %s; the name is released when "
                         "that client withdraws or is unresponsive for %u s",
-                        asker->name.text, HM_ADDR_TEXT(&known->addr), known->lease_ms / 1000);
-    } else if (hm_members_find(&state->view.members, &asker->id) ||
-               (!have_known && hm_view_host(&state->view, &asker->id, &arena, &other))) {
-        hm_state_refuse(out, HM_EXISTS, "another host has the same ID as %s", asker->name.text);
+                        requester->name.text, HM_ADDR_TEXT(&known->addr), known->lease_ms / 1000);
+    } else if (hm_members_find(&state->view.members, &requester->id) ||
+               (!have_known && hm_view_host(&state->view, &requester->id, &arena, &other))) {
+        hm_state_refuse(out, HM_EXISTS, "another host has the same ID as %s", requester->name.text);
     }
     return out->status != HM_OK;
 }
@@ -69,30 +69,31 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
 static bool is_beyond_limits(const struct hm_state *state, const struct hm_request_keep *request)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
+    struct hm_authorization authorization;
     struct hm_id key = hm_key_id_in(&request->lite.id);
     return (request->lite.lease_ms > HM_LEASE_MS_MAX ||
             !hm_host_config_fits_lite(request->state.config) ||
             !hm_version_can_rise(&request->state.version, state->time_ms) ||
-            hm_authorization_of_key(&state->view, &key, &arena, &permit));
+            hm_authorization_of_key(&state->view, &key, &arena, &authorization));
 }
 
 void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *request,
                     struct hm_outcome *out)
 {
-    const struct hm_lite *asker = &request->lite;
+    const struct hm_lite *requester = &request->lite;
     HM_LOCAL(hm_arena, arena);
     struct hm_lite known = {0};
     struct hm_host_state committed = {0};
     const struct hm_claim *claims = request->claims;
     uint32_t count = hm_state_limit_claims(state, &claims, request->claims_count, &arena);
-    bool have_known = hm_view_lite(&state->view, &asker->name, &known);
-    if (!hm_members_find(&state->view.members, &asker->keeper) ||
-        !hm_id_equal(&asker->keeper, &state->origin)) {
+    bool have_known = hm_view_lite(&state->view, &requester->name, &known);
+    if (!hm_members_find(&state->view.members, &requester->keeper) ||
+        !hm_id_equal(&requester->keeper, &state->origin)) {
         hm_state_refuse(out, HM_DENIED,
                         "only the member that holds the lease can register a lite client");
-    } else if (!hm_name_is_label(&asker->name) || hm_id_is_none(&asker->id) ||
-               !hm_id_equal(&asker->id, &request->state.host) || hm_addr_is_none(&asker->addr)) {
+    } else if (!hm_name_is_label(&requester->name) || hm_id_is_none(&requester->id) ||
+               !hm_id_equal(&requester->id, &request->state.host) ||
+               hm_addr_is_none(&requester->addr)) {
         hm_state_refuse(
             out, HM_BAD_ARGUMENT,
             "a lite client must have an ID, an address, and a name that is a valid DNS label");
@@ -100,40 +101,41 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         hm_state_refuse(out, HM_BAD_ARGUMENT,
                         "cannot register the lite client: its lease is too long, its configuration "
                         "or version number is invalid, or a node already uses its ID");
-    } else if (is_taken(state, asker, &known, have_known, out) ||
-               hm_state_refuses_lite(state, asker, out)) {
+    } else if (is_taken(state, requester, &known, have_known, out) ||
+               hm_state_refuses_lite(state, requester, out)) {
         /* The reason is in `out` already. */
-    } else if (have_known && hm_view_host(&state->view, &asker->id, &arena, &committed) &&
+    } else if (have_known && hm_view_host(&state->view, &requester->id, &arena, &committed) &&
                is_old(&committed, &request->state)) {
         hm_state_refuse(
             out, HM_STALE,
             "a configuration of %s with the same or a newer version is already committed",
-            asker->name.text);
-    } else if (have_known && same_lite(&known, asker) &&
+            requester->name.text);
+    } else if (have_known && same_lite(&known, requester) &&
                !hm_version_is_newer(&request->state.version, &committed.version)) {
         /* Nothing has changed: no event. */
-        hm_state_explain_refused(state, &asker->id, claims, count, out);
-        hm_state_forget_fallen(state, &asker->id); /* the keepalive shows that the host is alive */
-        hm_state_unbrake_lite(state, &asker->id, out);
+        hm_state_explain_refused(state, &requester->id, claims, count, out);
+        hm_state_forget_recent_failure(
+            state, &requester->id); /* the keepalive shows that the host is alive */
+        hm_state_unbrake_lite(state, &requester->id, out);
         out->index = state->view.index;
     } else if (!hm_state_refuses_config(state, &request->state, committed.config, claims, count,
                                         out)) {
 
-        hm_state_keep_rules(state, &asker->id, out);
-        struct hm_message kept = HM_MSG(lite_kept, .lite = *asker, .state = request->state);
+        hm_state_keep_rules(state, &requester->id, out);
+        struct hm_message kept = HM_MSG(lite_kept, .lite = *requester, .state = request->state);
         kept.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
         struct hm_bytes before = hm_arena_copy(&arena, committed.config); /* the record changes */
         hm_state_emit(state, &kept, out);
         uint64_t index = out->index;
         hm_state_change_claims(state,
-                               (struct hm_claims_change){.host = &asker->id,
+                               (struct hm_claims_change){.host = &requester->id,
                                                          .before = before,
                                                          .after = request->state.config,
                                                          .claims = claims,
                                                          .count = count},
                                out);
-        hm_state_forget_fallen(state, &asker->id);
-        hm_state_unbrake_lite(state, &asker->id, out);
+        hm_state_forget_recent_failure(state, &requester->id);
+        hm_state_unbrake_lite(state, &requester->id, out);
         out->index = index;
     }
 }

@@ -49,7 +49,7 @@ uint32_t hm_members_number(const struct hm_member *member)
     return ((const struct hm_members_slot *)member)->number;
 }
 
-static struct hm_members_slot *take_slot(struct hm_members *members)
+static struct hm_members_slot *allocate_slot(struct hm_members *members)
 {
     if (members->free == 0) {
         struct hm_members_chunk *chunk = hm_alloc(1, sizeof *chunk);
@@ -152,7 +152,7 @@ static void drop_roles(struct hm_members *members, const struct hm_members_slot 
 /* ---- lookup ---- */
 
 /* Returns the index of `id` in `items`, or its insertion point. */
-static size_t place_of(const struct hm_members *members, const struct hm_id *id, bool *found)
+static size_t find_index(const struct hm_members *members, const struct hm_id *id, bool *found)
 {
     size_t place = HM_SEARCH(members->count, at, hm_id_compare(&members->items[at]->id, id) < 0);
     *found = place < members->count && hm_id_equal(&members->items[place]->id, id);
@@ -162,7 +162,7 @@ static size_t place_of(const struct hm_members *members, const struct hm_id *id,
 const struct hm_member *hm_members_find(const struct hm_members *members, const struct hm_id *id)
 {
     bool found;
-    size_t at = place_of(members, id, &found);
+    size_t at = find_index(members, id, &found);
     return found ? members->items[at] : NULL;
 }
 
@@ -200,7 +200,7 @@ void hm_members_keep_rings(struct hm_members *members, uint32_t rings, bool all)
 
 /* Adds a member to the name and address indexes and, if it receives feed `state`, to those
  * rings. */
-static void file(struct hm_members *members, const struct hm_member *member)
+static void index_member(struct hm_members *members, const struct hm_member *member)
 {
     uint32_t number = hm_members_number(member);
     hm_index_add(&members->by_name, hm_hash_name_nocase(&member->name), number);
@@ -210,7 +210,7 @@ static void file(struct hm_members *members, const struct hm_member *member)
     }
 }
 
-static void unfile(struct hm_members *members, const struct hm_member *member)
+static void unindex_member(struct hm_members *members, const struct hm_member *member)
 {
     uint32_t number = hm_members_number(member);
     hm_index_remove(&members->by_name, hm_hash_name_nocase(&member->name), number);
@@ -226,24 +226,24 @@ static void fill_slot(struct hm_members *members, struct hm_members_slot *slot,
     slot->member = *member;
     set_roles(members, slot, member);
     link_slot(members, slot);
-    file(members, &slot->member);
+    index_member(members, &slot->member);
 }
 
 void hm_members_put(struct hm_members *members, const struct hm_member *member)
 {
     bool found;
-    size_t at = place_of(members, &member->id, &found);
+    size_t at = find_index(members, &member->id, &found);
     if (found) {
         struct hm_members_slot *slot = (struct hm_members_slot *)members->items[at];
         struct hm_member copy = *member;
         copy.roles = copy_roles(member); /* the given list may be the one that is freed below */
-        unfile(members, &slot->member);
+        unindex_member(members, &slot->member);
         drop_roles(members, slot);
         fill_slot(members, slot, &copy);
         hm_free(copy.roles);
         return;
     }
-    struct hm_members_slot *slot = take_slot(members);
+    struct hm_members_slot *slot = allocate_slot(members);
     HM_INSERT(members->items, members->count, at) = &slot->member;
     fill_slot(members, slot, member);
     hm_rings_add(&members->rings, slot->number);
@@ -252,11 +252,11 @@ void hm_members_put(struct hm_members *members, const struct hm_member *member)
 bool hm_members_remove(struct hm_members *members, const struct hm_id *id)
 {
     bool found;
-    size_t at = place_of(members, id, &found);
+    size_t at = find_index(members, id, &found);
     if (found) {
         struct hm_members_slot *slot = (struct hm_members_slot *)members->items[at];
         hm_rings_remove(&members->rings, slot->number);
-        unfile(members, &slot->member);
+        unindex_member(members, &slot->member);
         drop_roles(members, slot);
         slot->shared = members->free;
         members->free = slot->number + 1;

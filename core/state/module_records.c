@@ -15,7 +15,7 @@ SAME(hm_module_record, key, hm_record, key);
 SAME(hm_module_record, value, hm_record, value);
 SAME(hm_module_record, index, hm_record, index);
 
-static const struct hm_module_record *shown(const struct hm_record *record)
+static const struct hm_module_record *to_public_view(const struct hm_record *record)
 {
     return (const struct hm_module_record *)(const void *)record;
 }
@@ -24,7 +24,7 @@ const struct hm_module_record *hm_module_find_record(const struct hm_records *re
                                                      const struct hm_name *scope,
                                                      struct hm_bytes key)
 {
-    return shown(hm_records_find(records, scope, key));
+    return to_public_view(hm_records_find(records, scope, key));
 }
 
 size_t hm_module_records_after(const struct hm_records *records, const struct hm_name *scope,
@@ -38,7 +38,7 @@ const struct hm_module_record *hm_module_record_at(const struct hm_records *reco
                                                    const struct hm_name *scope, size_t place)
 {
     bool is_there = place < records->count && hm_name_equal(&records->items[place]->scope, scope);
-    return is_there ? shown(records->items[place]) : NULL;
+    return is_there ? to_public_view(records->items[place]) : NULL;
 }
 
 uint64_t hm_module_scope_version(const struct hm_records *records, const struct hm_name *scope)

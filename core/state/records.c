@@ -16,8 +16,8 @@ static int compare_record(const struct hm_record *record, const struct hm_name *
 }
 
 /* Returns the index of a record, or its insertion point. */
-static size_t place_of(const struct hm_records *records, const struct hm_name *scope,
-                       struct hm_bytes key, bool *found)
+static size_t find_index(const struct hm_records *records, const struct hm_name *scope,
+                         struct hm_bytes key, bool *found)
 {
     size_t place =
         HM_SEARCH(records->count, at, compare_record(records->items[at], scope, key) < 0);
@@ -29,7 +29,7 @@ const struct hm_record *hm_records_find(const struct hm_records *records,
                                         const struct hm_name *scope, struct hm_bytes key)
 {
     bool found;
-    size_t at = place_of(records, scope, key, &found);
+    size_t at = find_index(records, scope, key, &found);
     return found ? records->items[at] : NULL;
 }
 
@@ -50,7 +50,7 @@ size_t hm_records_after(const struct hm_records *records, const struct hm_name *
                         struct hm_bytes key)
 {
     bool found;
-    size_t at = place_of(records, scope, key, &found);
+    size_t at = find_index(records, scope, key, &found);
     return found ? at + 1 : at;
 }
 
@@ -115,7 +115,7 @@ static bool put_record(struct hm_records *records, const struct hm_name *scope, 
                        struct hm_bytes value, uint64_t index)
 {
     bool found;
-    size_t at = place_of(records, scope, key, &found);
+    size_t at = find_index(records, scope, key, &found);
     if (found) {
         struct hm_record old = *records->items[at];
         if (index < old.index) {
@@ -147,7 +147,7 @@ static bool delete_record(struct hm_records *records, const struct hm_name *scop
                           struct hm_bytes key, uint64_t index)
 {
     bool found;
-    size_t at = place_of(records, scope, key, &found);
+    size_t at = find_index(records, scope, key, &found);
     if (!found || index < records->items[at]->index) {
         return false;
     }

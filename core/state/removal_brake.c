@@ -9,10 +9,10 @@
 #include "core/state/authorization.h"
 #include "core/state/state_internal.h"
 
-#define WINDOW_MS    10000u
-#define HOSTS_MIN    3u
-#define LOST_PERCENT 50u /* the brake engages above this loss */
-#define FALLEN_MAX   4096u
+#define WINDOW_MS           10000u
+#define HOSTS_MIN           3u
+#define LOST_PERCENT        50u /* the brake engages above this loss */
+#define RECENT_FAILURES_MAX 4096u
 /* Failed hosts are retained for a day, so that a backup made while a host is offline includes
  * its config (hm_state_past_host). */
 #define PAST_MS        (24u * 3600u * 1000u)
@@ -29,36 +29,39 @@ static void drop_first(struct hm_state *state, size_t count)
         hm_shares_recount(state);
     }
     for (size_t i = 0; i < count; i++) {
-        hm_bytes_free(state->fallen[i].host);
+        hm_bytes_free(state->recent_failures[i].host);
     }
-    HM_REMOVE(state->fallen, state->fallen_count, 0, count);
-    state->fallen_past -= hm_min(count, state->fallen_past);
+    HM_REMOVE(state->recent_failures, state->recent_failures_count, 0, count);
+    state->recent_failures_expired -= hm_min(count, state->recent_failures_expired);
 }
 
-static void push_fallen(struct hm_state *state, const struct hm_fallen *fallen)
+static void push_recent_failure(struct hm_state *state,
+                                const struct hm_recent_failure *recent_failures)
 {
-    struct hm_fallen *added = &HM_APPEND(state->fallen, state->fallen_count);
-    *added = *fallen;
-    added->host = hm_bytes_copy(fallen->host);
+    struct hm_recent_failure *added =
+        &HM_APPEND(state->recent_failures, state->recent_failures_count);
+    *added = *recent_failures;
+    added->host = hm_bytes_copy(recent_failures->host);
 }
 
-void hm_state_set_fallen(struct hm_state *state, const struct hm_fallen *fallen, size_t count)
+void hm_state_set_recent_failures(struct hm_state *state,
+                                  const struct hm_recent_failure *recent_failures, size_t count)
 {
-    drop_first(state, state->fallen_count);
+    drop_first(state, state->recent_failures_count);
     hm_shares_recount(state);
     for (size_t i = 0; i < count; i++) {
-        push_fallen(state, &fallen[i]);
+        push_recent_failure(state, &recent_failures[i]);
     }
 }
 
-void hm_state_forget_fallen(struct hm_state *state, const struct hm_id *id)
+void hm_state_forget_recent_failure(struct hm_state *state, const struct hm_id *id)
 {
-    for (size_t i = state->fallen_count; i > 0; i--) {
-        if (hm_id_equal(&state->fallen[i - 1].id, id)) {
+    for (size_t i = state->recent_failures_count; i > 0; i--) {
+        if (hm_id_equal(&state->recent_failures[i - 1].id, id)) {
             hm_shares_recount(state);
-            hm_bytes_free(state->fallen[i - 1].host);
-            HM_REMOVE(state->fallen, state->fallen_count, i - 1, 1);
-            state->fallen_past -= i <= state->fallen_past;
+            hm_bytes_free(state->recent_failures[i - 1].host);
+            HM_REMOVE(state->recent_failures, state->recent_failures_count, i - 1, 1);
+            state->recent_failures_expired -= i <= state->recent_failures_expired;
         }
     }
 }
@@ -66,15 +69,16 @@ void hm_state_forget_fallen(struct hm_state *state, const struct hm_id *id)
 static void forget_old(struct hm_state *state)
 {
     size_t old = 0;
-    while (old < state->fallen_count && state->fallen[old].time_ms + WINDOW_MS <= state->time_ms) {
+    while (old < state->recent_failures_count &&
+           state->recent_failures[old].time_ms + WINDOW_MS <= state->time_ms) {
         old++;
     }
-    if (old != state->fallen_past) {
+    if (old != state->recent_failures_expired) {
         hm_shares_recount(state);
     }
-    state->fallen_past = old;
+    state->recent_failures_expired = old;
     for (size_t bytes = 0; old > 0; old--) {
-        const struct hm_fallen *last = &state->fallen[old - 1];
+        const struct hm_recent_failure *last = &state->recent_failures[old - 1];
         bytes += last->host.size;
         if (last->time_ms + PAST_MS <= state->time_ms || bytes > PAST_BYTES_MAX) {
             break;
@@ -86,11 +90,11 @@ static void forget_old(struct hm_state *state)
 bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name,
                         struct hm_arena *arena, struct hm_host_state *out)
 {
-    struct hm_fallen_host host;
-    for (size_t i = state->fallen_count; i > 0; i--) {
-        if (hm_shares_read_fallen(&state->fallen[i - 1], arena, &host) &&
+    struct hm_failed_host host;
+    for (size_t i = state->recent_failures_count; i > 0; i--) {
+        if (hm_shares_read_recent_failure(&state->recent_failures[i - 1], arena, &host) &&
             hm_name_equal_nocase(&host.name, name) && hm_id_is_none(&host.keeper) &&
-            !hm_authorization_is_revoked(&state->view, &state->fallen[i - 1].id)) {
+            !hm_authorization_is_revoked(&state->view, &state->recent_failures[i - 1].id)) {
             *out = host.state;
             return true;
         }
@@ -100,7 +104,8 @@ bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name
 
 /* Records a failed host, unless it has no services. The caller sets the identity fields of
  * `host`; this function adds the config and the claims. */
-static void note_fallen(struct hm_state *state, const struct hm_id *id, struct hm_fallen_host *host)
+static void note_recent_failure(struct hm_state *state, const struct hm_id *id,
+                                struct hm_failed_host *host)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_host_config config;
@@ -109,13 +114,14 @@ static void note_fallen(struct hm_state *state, const struct hm_id *id, struct h
         HM_LOCAL(hm_buf, bytes);
         host->claims = (struct hm_claim *)hm_claims_of(&state->claims, id, &host->claims_count);
         hm_message_encode(&bytes,
-                          &(struct hm_message){.kind = HM_MSG_fallen_host, .fallen_host = *host});
-        hm_state_forget_fallen(state, id);
-        if (state->fallen_count == FALLEN_MAX) {
-            drop_first(state, FALLEN_MAX / 4);
+                          &(struct hm_message){.kind = HM_MSG_failed_host, .failed_host = *host});
+        hm_state_forget_recent_failure(state, id);
+        if (state->recent_failures_count == RECENT_FAILURES_MAX) {
+            drop_first(state, RECENT_FAILURES_MAX / 4);
         }
-        push_fallen(state, &(struct hm_fallen){
-                               .id = *id, .time_ms = state->time_ms, .host = hm_buf_view(&bytes)});
+        push_recent_failure(state, &(struct hm_recent_failure){.id = *id,
+                                                               .time_ms = state->time_ms,
+                                                               .host = hm_buf_view(&bytes)});
         hm_shares_add(state, id, &config);
     }
 }
@@ -124,19 +130,19 @@ static void note_member(struct hm_state *state, const struct hm_id *id)
 {
     const struct hm_member *member = hm_members_find(&state->view.members, id);
     if (member) {
-        note_fallen(state, id,
-                    &(struct hm_fallen_host){.name = member->name, .addr = member->addr});
+        note_recent_failure(state, id,
+                            &(struct hm_failed_host){.name = member->name, .addr = member->addr});
     }
 }
 
 /* ---- holding and releasing hosts ---- */
 
-static void mark(struct hm_state *state, const struct hm_id *id, const struct hm_braked *braked,
-                 struct hm_outcome *out)
+static void mark_braked(struct hm_state *state, const struct hm_id *id,
+                        const struct hm_braked *braked, struct hm_outcome *out)
 {
-    for (size_t i = state->fallen_count; i > 0; i--) { /* usually the last entry */
-        if (hm_id_equal(&state->fallen[i - 1].id, id)) {
-            state->fallen[i - 1].held = true;
+    for (size_t i = state->recent_failures_count; i > 0; i--) { /* usually the last entry */
+        if (hm_id_equal(&state->recent_failures[i - 1].id, id)) {
+            state->recent_failures[i - 1].held = true;
             break;
         }
     }
@@ -144,13 +150,13 @@ static void mark(struct hm_state *state, const struct hm_id *id, const struct hm
                         &(struct hm_message){.kind = HM_MSG_braked, .braked = *braked}, out);
 }
 
-static void unmark(struct hm_state *state, const struct hm_id *id, struct hm_outcome *out)
+static void unmark_braked(struct hm_state *state, const struct hm_id *id, struct hm_outcome *out)
 {
     hm_state_emit_record(state, HM_SCOPE_BRAKED, hm_bytes_of_text(HM_ID_TEXT(id)), NULL, out);
 }
 
-static void release(struct hm_state *state, const struct hm_id *id, const struct hm_name *name,
-                    struct hm_outcome *out)
+static void release_host(struct hm_state *state, const struct hm_id *id, const struct hm_name *name,
+                         struct hm_outcome *out)
 {
     struct hm_lite lite;
     struct hm_message gone = HM_MSG(host_removed, .host = *id);
@@ -159,7 +165,7 @@ static void release(struct hm_state *state, const struct hm_id *id, const struct
     }
     hm_state_keep_rules(state, id, out);
     hm_state_emit(state, &gone, out);
-    unmark(state, id, out);
+    unmark_braked(state, id, out);
     hm_state_change_claims(state, (struct hm_claims_change){.host = id, .failed = true}, out);
 }
 
@@ -173,9 +179,10 @@ static void remove_one(struct hm_state *state, const struct hm_shares *shares,
                 hm_shares_are_lost(shares, host.config, LOST_PERCENT);
     if (held) {
         /* Mark the host first, so that it exists in every intermediate state. */
-        mark(state, id,
-             &(struct hm_braked){.name = member->name, .addr = member->addr, .until_ms = until_ms},
-             out);
+        mark_braked(
+            state, id,
+            &(struct hm_braked){.name = member->name, .addr = member->addr, .until_ms = until_ms},
+            out);
     }
     hm_state_remove_member(state, id, held ? HM_GOING_HELD : HM_GOING_FAILED, out);
 }
@@ -193,7 +200,7 @@ static bool is_gone(const struct hm_state *state, const struct hm_id *id,
 }
 
 static bool is_permitted(const struct hm_state *state, const struct hm_id *id,
-                         const struct hm_fallen_host *host)
+                         const struct hm_failed_host *host)
 {
     struct hm_lite lite = {.id = *id, .name = host->name, .key = host->key};
     return !hm_authorization_is_revoked(&state->view, id) &&
@@ -202,11 +209,12 @@ static bool is_permitted(const struct hm_state *state, const struct hm_id *id,
 }
 
 static void bring_one_back(struct hm_state *state, const struct hm_id *id,
-                           const struct hm_fallen_host *host, uint64_t until_ms,
+                           const struct hm_failed_host *host, uint64_t until_ms,
                            struct hm_outcome *out)
 {
-    mark(state, id,
-         &(struct hm_braked){.name = host->name, .addr = host->addr, .until_ms = until_ms}, out);
+    mark_braked(state, id,
+                &(struct hm_braked){.name = host->name, .addr = host->addr, .until_ms = until_ms},
+                out);
     struct hm_message back = HM_MSG(host_changed, .state = host->state);
     if (!hm_id_is_none(&host->keeper)) {
         back = HM_MSG(lite_kept,
@@ -233,12 +241,12 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
 static void bring_back(struct hm_state *state, const struct hm_shares *shares, uint64_t until_ms,
                        struct hm_outcome *out)
 {
-    for (size_t i = state->fallen_past; i < state->fallen_count && out->events < FAIL_EVENTS_MAX;
-         i++) {
+    for (size_t i = state->recent_failures_expired;
+         i < state->recent_failures_count && out->events < FAIL_EVENTS_MAX; i++) {
         HM_LOCAL(hm_arena, arena);
-        struct hm_fallen_host host;
-        const struct hm_id *id = &state->fallen[i].id;
-        if (hm_shares_read_fallen(&state->fallen[i], &arena, &host) &&
+        struct hm_failed_host host;
+        const struct hm_id *id = &state->recent_failures[i].id;
+        if (hm_shares_read_recent_failure(&state->recent_failures[i], &arena, &host) &&
             is_gone(state, id, &host.name) && is_permitted(state, id, &host) &&
             hm_shares_are_lost(shares, host.state.config, LOST_PERCENT)) {
             bring_one_back(state, id, &host, until_ms, out);
@@ -257,7 +265,8 @@ void hm_decide_fail(struct hm_state *state, const struct hm_request_fail *reques
     for (uint32_t i = 0; i < request->nodes_count; i++) {
         note_member(state, &request->nodes[i].id);
     }
-    if (request->brake_ms && state->fallen_count - state->fallen_past >= HOSTS_MIN) {
+    if (request->brake_ms &&
+        state->recent_failures_count - state->recent_failures_expired >= HOSTS_MIN) {
         shares = hm_shares_of(state);
     }
     for (uint32_t i = 0; i < request->nodes_count && out->events < FAIL_EVENTS_MAX; i++) {
@@ -281,18 +290,18 @@ bool hm_state_brake_lapse(struct hm_state *state, const struct hm_lite *lite, ui
     if (brake_ms == 0 || hm_view_braked(&state->view, &lite->id, &already)) {
         return brake_ms != 0;
     }
-    note_fallen(state, &lite->id,
-                &(struct hm_fallen_host){.name = lite->name,
-                                         .addr = lite->addr,
-                                         .keeper = lite->keeper,
-                                         .key = lite->key,
-                                         .lease_ms = lite->lease_ms});
-    if (state->fallen_count - state->fallen_past >= HOSTS_MIN) {
+    note_recent_failure(state, &lite->id,
+                        &(struct hm_failed_host){.name = lite->name,
+                                                 .addr = lite->addr,
+                                                 .keeper = lite->keeper,
+                                                 .key = lite->key,
+                                                 .lease_ms = lite->lease_ms});
+    if (state->recent_failures_count - state->recent_failures_expired >= HOSTS_MIN) {
         const struct hm_shares *shares = hm_shares_of(state);
         held = hm_view_host(&state->view, &lite->id, &arena, &host) &&
                hm_shares_are_lost(shares, host.config, LOST_PERCENT);
         if (held) {
-            mark(state, &lite->id, &braked, out);
+            mark_braked(state, &lite->id, &braked, out);
         }
         bring_back(state, shares, braked.until_ms, out); /* even if this host is not held */
     }
@@ -303,7 +312,7 @@ void hm_state_unbrake_lite(struct hm_state *state, const struct hm_id *id, struc
 {
     struct hm_braked braked;
     if (hm_view_braked(&state->view, id, &braked)) {
-        unmark(state, id, out);
+        unmark_braked(state, id, out);
     }
 }
 
@@ -315,7 +324,7 @@ void hm_decide_release(struct hm_state *state, const struct hm_request_release *
     uint64_t until_ms = hm_min(request->until_ms, state->time_ms);
     while (out->events < FAIL_EVENTS_MAX && hm_view_next_braked(&state->view, &host, &braked)) {
         if (braked.until_ms <= until_ms) {
-            release(state, &host, &braked.name, out);
+            release_host(state, &host, &braked.name, out);
         }
     }
     hm_state_end_reserved(state, until_ms, out);
@@ -327,7 +336,7 @@ void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out)
     struct hm_braked braked;
     while (hm_view_next_braked(&state->view, &host, &braked)) {
         if (hm_authorization_is_revoked(&state->view, &host)) {
-            release(state, &host, &braked.name, out);
+            release_host(state, &host, &braked.name, out);
         }
     }
 }
@@ -337,12 +346,12 @@ void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
 {
     struct hm_id host = {{0}};
     struct hm_braked braked;
-    hm_state_forget_fallen(state, &member->id);
+    hm_state_forget_recent_failure(state, &member->id);
     while (hm_view_next_braked(&state->view, &host, &braked)) {
         if (hm_id_equal(&host, &member->id)) {
-            unmark(state, &host, out);
+            unmark_braked(state, &host, out);
         } else if (hm_name_equal_nocase(&braked.name, &member->name)) {
-            release(state, &host, &braked.name, out);
+            release_host(state, &host, &braked.name, out);
         }
     }
 }

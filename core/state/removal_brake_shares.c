@@ -37,13 +37,14 @@ bool hm_shares_read_config(struct hm_bytes config, struct hm_arena *arena,
     return read;
 }
 
-bool hm_shares_read_fallen(const struct hm_fallen *fallen, struct hm_arena *arena,
-                           struct hm_fallen_host *out)
+bool hm_shares_read_recent_failure(const struct hm_recent_failure *recent_failures,
+                                   struct hm_arena *arena, struct hm_failed_host *out)
 {
     struct hm_message message;
-    bool read = hm_message_decode_only(fallen->host, HM_MSG_fallen_host, arena, &message) == HM_OK;
+    bool read =
+        hm_message_decode_only(recent_failures->host, HM_MSG_failed_host, arena, &message) == HM_OK;
     if (read) {
-        *out = message.fallen_host;
+        *out = message.failed_host;
     }
     return read;
 }
@@ -73,11 +74,11 @@ static void count_config(struct hm_shares *shares, const struct hm_host_config *
     }
 }
 
-static bool is_fallen(const struct hm_state *state, const struct hm_shares *shares,
-                      const struct hm_id *id)
+static bool has_recently_failed(const struct hm_state *state, const struct hm_shares *shares,
+                                const struct hm_id *id)
 {
     return HM_INDEX_FIND(&shares->by_id, hm_hash_id(0, id), slot,
-                         hm_id_equal(&state->fallen[slot].id, id)) != HM_INDEX_END;
+                         hm_id_equal(&state->recent_failures[slot].id, id)) != HM_INDEX_END;
 }
 
 static void count_shares(const struct hm_state *state, struct hm_shares *shares)
@@ -85,11 +86,11 @@ static void count_shares(const struct hm_state *state, struct hm_shares *shares)
     struct hm_name scope = hm_name_of(HM_SCOPE_HOSTS);
     const struct hm_records *records = &state->view.records;
     struct hm_host_config config;
-    struct hm_fallen_host host;
-    for (size_t i = state->fallen_past; i < state->fallen_count; i++) {
+    struct hm_failed_host host;
+    for (size_t i = state->recent_failures_expired; i < state->recent_failures_count; i++) {
         HM_LOCAL(hm_arena, arena);
-        hm_index_add(&shares->by_id, hm_hash_id(0, &state->fallen[i].id), (uint32_t)i);
-        if (hm_shares_read_fallen(&state->fallen[i], &arena, &host) &&
+        hm_index_add(&shares->by_id, hm_hash_id(0, &state->recent_failures[i].id), (uint32_t)i);
+        if (hm_shares_read_recent_failure(&state->recent_failures[i], &arena, &host) &&
             hm_shares_read_config(host.state.config, &arena, &config)) {
             count_config(shares, &config, true);
         }
@@ -99,7 +100,7 @@ static void count_shares(const struct hm_state *state, struct hm_shares *shares)
         HM_LOCAL(hm_arena, arena);
         struct hm_message push;
         if (hm_message_decode_only(records->items[i]->value, HM_MSG_push, &arena, &push) == HM_OK &&
-            !is_fallen(state, shares, &push.push.state.host) &&
+            !has_recently_failed(state, shares, &push.push.state.host) &&
             hm_shares_read_config(push.push.state.config, &arena, &config)) {
             count_config(shares, &config, false);
         }
@@ -134,7 +135,7 @@ void hm_shares_note(struct hm_state *state, const struct hm_message *body)
                                : body->kind == HM_MSG_lite_gone  ? &body->lite_gone.id
                                                                  : NULL;
     bool came = body->kind == HM_MSG_host_changed || body->kind == HM_MSG_lite_kept;
-    if (state->shares && (came || (gone && !is_fallen(state, state->shares, gone)))) {
+    if (state->shares && (came || (gone && !has_recently_failed(state, state->shares, gone)))) {
         state->shares->stale = true;
     }
 }
@@ -157,7 +158,7 @@ void hm_shares_add(struct hm_state *state, const struct hm_id *id,
         }
         share->lost += weight;
     }
-    hm_index_add(&shares->by_id, hm_hash_id(0, id), (uint32_t)state->fallen_count - 1);
+    hm_index_add(&shares->by_id, hm_hash_id(0, id), (uint32_t)state->recent_failures_count - 1);
 }
 
 bool hm_shares_are_lost(const struct hm_shares *shares, struct hm_bytes bytes, uint32_t percent)

@@ -69,9 +69,10 @@ static void list_lost_services(const struct hm_view *view, struct report *report
 }
 
 /* Adds the privileges and the roles of a revoked key to the report. */
-static void note_roles(const struct hm_permit *permit, struct report *report)
+static void note_roles(const struct hm_authorization *authorization, struct report *report)
 {
-    report->result.had |= permit->had | hm_authorization_add_held_roles(permit, &report->held);
+    report->result.had |=
+        authorization->had | hm_authorization_add_held_roles(authorization, &report->held);
 }
 
 /* Writes the record exposed/ROLE, which makes the role's nodes rotate their shared secret
@@ -80,8 +81,9 @@ static void expose_role(struct hm_state *state, const struct hm_name *role,
                         const struct hm_name *machine, struct hm_outcome *out)
 {
     if (!hm_name_is(role, "control") && !hm_name_is(role, HM_ROLE_STATE)) {
-        hm_authorization_put(state, hm_authorization_path("exposed", role),
-                             &(struct hm_permit){.name = *machine, .away_ms = state->time_ms}, out);
+        hm_authorization_put(
+            state, hm_authorization_path("exposed", role),
+            &(struct hm_authorization){.name = *machine, .away_ms = state->time_ms}, out);
     }
 }
 
@@ -116,7 +118,7 @@ static void record_revocation(struct hm_state *state, const struct hm_name *name
 {
     hm_authorization_put(
         state, hm_authorization_path("revoked", name),
-        &(struct hm_permit){.name = *name, .away_ms = state->time_ms, .revoked = true}, out);
+        &(struct hm_authorization){.name = *name, .away_ms = state->time_ms, .revoked = true}, out);
     hm_authorization_trim(state, "revoked", HM_AUTHORIZATIONS_MAX, out);
 }
 
@@ -124,7 +126,7 @@ static void record_revocation(struct hm_state *state, const struct hm_name *name
 static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                            struct report *report, struct hm_outcome *out)
 {
-    struct hm_permit machine;
+    struct hm_authorization machine;
     struct hm_token_record token;
     if (!hm_authorization_get(&state->view, hm_authorization_path("node", name), &report->arena,
                               &machine)) {
@@ -150,10 +152,10 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
 {
     const struct hm_view *view = &state->view;
     struct hm_name nginx = hm_authorization_nginx_of(name);
-    struct hm_permit permit = {0};
-    struct hm_permit machine;
-    bool is_bound = hm_authorization_of_name(view, name, &report->arena, &permit);
-    if (hm_id_fits(&state->origin, &permit.key.id)) {
+    struct hm_authorization authorization = {0};
+    struct hm_authorization machine;
+    bool is_bound = hm_authorization_of_name(view, name, &report->arena, &authorization);
+    if (hm_id_fits(&state->origin, &authorization.key.id)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "cannot revoke %s: it is the leader", name->text);
     } else if (hm_authorization_knows_lite(view, name)) {
         note_node(view, name, report);
@@ -163,8 +165,8 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
     } else if (is_bound && !hm_authorization_get(view, hm_authorization_path("node", name),
                                                  &report->arena, &machine)) {
         note_node(view, name, report); /* only the machine's nginx key */
-        note_roles(&permit, report);
-        hm_authorization_remove_key(state, permit.key.id, HM_KEY_DENIED, out);
+        note_roles(&authorization, report);
+        hm_authorization_remove_key(state, authorization.key.id, HM_KEY_DENIED, out);
     } else {
         revoke_machine(state, name, report, out);
         revoke_machine(state, &nginx, report, out);
@@ -174,7 +176,7 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
     }
     if (out->status == HM_OK && report->result.node_total == 0) {
         bool was_revoked = hm_authorization_get(view, hm_authorization_path("revoked", name),
-                                                &report->arena, &permit);
+                                                &report->arena, &authorization);
         hm_state_refuse(out, HM_NOT_FOUND,
                         was_revoked ? "%s is already revoked" : "no machine is named %s",
                         name->text);
@@ -191,7 +193,7 @@ static void revoke_by_token(struct hm_state *state, uint32_t token, struct repor
     struct hm_range all = hm_authorization_range(&state->view, "node");
     for (size_t i = all.first; i < all.end; i++) {
         HM_LOCAL(hm_arena, arena);
-        struct hm_permit machine;
+        struct hm_authorization machine;
         if (!hm_authorization_read(state->view.records.items[i], &arena, &machine) ||
             machine.token != token) {
             continue;

@@ -71,8 +71,8 @@ void hm_state_snapshot(void *context, struct hm_buf *out)
     struct hm_state_snapshot *snapshot = &message.state_snapshot;
     hm_view_describe(&state->view, &arena, snapshot);
     snapshot->feature = state->feature;
-    snapshot->fallen = state->fallen;
-    snapshot->fallen_count = (uint32_t)state->fallen_count;
+    snapshot->recent_failures = state->recent_failures;
+    snapshot->recent_failures_count = (uint32_t)state->recent_failures_count;
     hm_claims_list(&state->claims, &arena, &snapshot->claims, &snapshot->claims_count);
     uint64_t first = first_event(state);
     snapshot->events_count = (uint32_t)(state->view.index + 1 - first);
@@ -102,7 +102,7 @@ static void fill_state(struct hm_state *state, const struct hm_state_snapshot *s
         hm_claims_set(&state->claims, &snapshot->claims[i].host, snapshot->claims[i].claims,
                       snapshot->claims[i].claims_count);
     }
-    hm_state_set_fallen(state, snapshot->fallen, snapshot->fallen_count);
+    hm_state_set_recent_failures(state, snapshot->recent_failures, snapshot->recent_failures_count);
     state->oldest = snapshot->index + 1 - snapshot->events_count;
     for (uint32_t i = 0; i < snapshot->events_count; i++) {
         hm_state_hold(state, &snapshot->events[i]);

@@ -28,9 +28,9 @@ void hm_state_free(struct hm_state *state)
     hm_free(state->events);
     hm_view_fini(&state->view);
     hm_claims_fini(&state->claims);
-    hm_state_set_fallen(state, NULL, 0);
+    hm_state_set_recent_failures(state, NULL, 0);
     hm_shares_free(state);
-    hm_free(state->fallen);
+    hm_free(state->recent_failures);
     hm_buf_fini(&state->outcome_data);
     hm_free(state);
 }
@@ -88,7 +88,7 @@ void hm_state_emit(struct hm_state *state, const struct hm_message *body, struct
         raise_feature(state);
     }
     hm_shares_note(state, body);
-    hm_state_note_places(state, body);
+    hm_state_note_host_addresses(state, body);
     hm_state_hold(state, &event);
     out->index = event.index;
     out->events++;
@@ -130,7 +130,7 @@ void hm_state_put_record(struct hm_state *state, const char *scope, struct hm_by
 /* Grants log sessions only to members, because non-members could open any number of sessions.
  * The requests of non-members are idempotent and need no session, except for writes, which are
  * rejected. */
-static enum hm_status admit(void *context, const struct hm_log_entry *entry)
+static enum hm_status admit_session(void *context, const struct hm_log_entry *entry)
 {
     const struct hm_state *state = context;
     struct hm_reader in = hm_reader_of(entry->request);
@@ -168,7 +168,7 @@ static bool is_plain(const struct hm_message *request)
 void hm_state_decide(struct hm_state *state, const struct hm_message *request,
                      struct hm_outcome *out)
 {
-    if (!state->view.cluster && request->kind != HM_MSG_request_found) {
+    if (!state->view.cluster && request->kind != HM_MSG_request_bootstrap) {
         hm_state_refuse(out, HM_NOT_STARTED, "the cluster is not bootstrapped yet");
         return;
     }
@@ -218,14 +218,15 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
     } else {
         hm_state_decide(state, &message, out);
 
-        hm_state_write_places(state, out);
+        hm_state_write_host_addresses(state, out);
     }
 }
 
 /* Handles a retried request. Host configs (identified by version) and enrollments (identified by
  * machine) are idempotent, so they are decided again to reproduce the result. For any other
  * rejected request, the log may no longer have the status, but the client must not see success. */
-static void repeat(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)
+static void handle_duplicate(void *context, const struct hm_log_entry *entry,
+                             struct hm_outcome *out)
 {
     struct hm_reader in = hm_reader_of(entry->request);
     uint64_t kind = hm_get_varint(&in);
@@ -242,7 +243,7 @@ static void repeat(void *context, const struct hm_log_entry *entry, struct hm_ou
  * duplicate of an old request would be applied again. */
 const struct hm_machine hm_state_machine = {.ends_sessions = true,
                                             .apply = apply_entry,
-                                            .repeat = repeat,
-                                            .admit = admit,
+                                            .repeat = handle_duplicate,
+                                            .admit = admit_session,
                                             .snapshot = hm_state_snapshot,
                                             .install = hm_state_install};

@@ -23,8 +23,8 @@ const struct hm_view *hm_state_view(const struct hm_state *state);
 uint32_t hm_state_feature(const struct hm_state *state);
 /* Returns true, with the refusal in `out`, if one of the requested virtual hosts is not allowed
  * or is still announced by another service. */
-bool hm_state_refuses_take(const struct hm_state *state, const struct hm_request_take *request,
-                           struct hm_outcome *out);
+bool hm_state_refuses_takeover(const struct hm_state *state,
+                               const struct hm_request_takeover *request, struct hm_outcome *out);
 /* Decodes the config of a member that failed within the last day and has not returned. Returns
  * false if there is none. */
 bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name,

@@ -20,13 +20,14 @@ struct hm_state {
     uint32_t survivor_feature; /* the survivor's level while a recovery is decided; otherwise 0 */
     /* Ring buffer: the event with index i is at i % events_capacity. Owns the event bodies. */
     struct hm_event *events;
-    size_t events_capacity;   /* HM_STATE_EVENTS_MAX, or more once a request needed it */
-    size_t events_bytes;      /* of the bodies */
-    struct hm_fallen *fallen; /* hosts that failed within a day, oldest first; `host` is owned */
-    size_t fallen_count;
-    size_t fallen_past;       /* this many are too old to count for the removal brake */
-    struct hm_shares *shares; /* cached loss of each service; NULL: not computed yet */
-    struct hm_moved *moved;   /* hosts that the current request affected */
+    size_t events_capacity; /* HM_STATE_EVENTS_MAX, or more once a request needed it */
+    size_t events_bytes;    /* of the bodies */
+    struct hm_recent_failure
+        *recent_failures; /* hosts that failed within a day, oldest first; `host` is owned */
+    size_t recent_failures_count;
+    size_t recent_failures_expired; /* this many are too old to count for the removal brake */
+    struct hm_shares *shares;       /* cached loss of each service; NULL: not computed yet */
+    struct hm_moved *moved;         /* hosts that the current request affected */
     size_t moved_count;
     uint64_t oldest;           /* oldest <= view.index + 1 */
     uint64_t first_of_request; /* index of the latest request's first event */
@@ -161,7 +162,7 @@ void hm_state_note_authorization(struct hm_state *state, const struct hm_member 
 /* Writes the consumer record of a new or changed member. If the member is not a consumer,
  * deletes the record with its name; the record of a failed consumer is deleted only under the
  * conditions of hm_state_forget_consumer. */
-void hm_state_place_consumer(struct hm_state *state, const struct hm_member *member,
+void hm_state_write_consumer(struct hm_state *state, const struct hm_member *member,
                              struct hm_outcome *out);
 /* Deletes the consumer record of a member that left, or marks the record as failed. */
 void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *name, bool failed,
@@ -169,7 +170,7 @@ void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *na
 /* Deletes the record of a failed consumer that has the permit's name and IP address. Does
  * nothing if the permit has only ever been for a plain host, which could take any name, or if
  * the record is the last nginx record. */
-void hm_state_forget_consumer(struct hm_state *state, const struct hm_permit *permit,
+void hm_state_forget_consumer(struct hm_state *state, const struct hm_authorization *authorization,
                               struct hm_outcome *out);
 /* Marks the last nginx record as failed, so that it survives the removal of a revoked member. */
 void hm_state_keep_last_nginx(struct hm_state *state, const struct hm_name *name,
@@ -201,19 +202,20 @@ void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out);
 bool hm_state_brake_lapse(struct hm_state *state, const struct hm_lite *lite, uint32_t brake_ms,
                           struct hm_outcome *out);
 /* Removes a host from the list of recently failed hosts, after it returned or left voluntarily. */
-void hm_state_forget_fallen(struct hm_state *state, const struct hm_id *id);
+void hm_state_forget_recent_failure(struct hm_state *state, const struct hm_id *id);
 /* Deletes the record that marks a lite client as held by the removal brake, if there is one. */
 void hm_state_unbrake_lite(struct hm_state *state, const struct hm_id *id, struct hm_outcome *out);
-/* Replaces the list of recently failed hosts with a copy of `fallen`. */
-void hm_state_set_fallen(struct hm_state *state, const struct hm_fallen *fallen, size_t count);
+/* Replaces the list of recently failed hosts with a copy of `recent_failures`. */
+void hm_state_set_recent_failures(struct hm_state *state,
+                                  const struct hm_recent_failure *recent_failures, size_t count);
 
 /* ---- host_addresses.c ---- */
 
 /* Notes hosts whose name or address an emitted event may have changed. */
-void hm_state_note_places(struct hm_state *state, const struct hm_message *body);
+void hm_state_note_host_addresses(struct hm_state *state, const struct hm_message *body);
 /* Updates the records of the noted hosts after the request was decided. The outcome's index is
  * unchanged. */
-void hm_state_write_places(struct hm_state *state, struct hm_outcome *out);
+void hm_state_write_host_addresses(struct hm_state *state, struct hm_outcome *out);
 
 /* ---- removal_brake_shares.c ---- */
 
@@ -234,24 +236,24 @@ void hm_shares_free(struct hm_state *state);
 /* Decodes a host config into `arena`. Returns false if this release cannot decode it. */
 bool hm_shares_read_config(struct hm_bytes config, struct hm_arena *arena,
                            struct hm_host_config *out);
-bool hm_shares_read_fallen(const struct hm_fallen *fallen, struct hm_arena *arena,
-                           struct hm_fallen_host *out);
+bool hm_shares_read_recent_failure(const struct hm_recent_failure *recent_failures,
+                                   struct hm_arena *arena, struct hm_failed_host *out);
 
 /* ---- the rules ---- */
 
 /* Decides a new (not retried) request by dispatching it to hm_decide_NAME. */
 void hm_state_decide(struct hm_state *state, const struct hm_message *request,
                      struct hm_outcome *out);
-#define HM_REQUESTS(row)                                                                \
-    row(found) row(recover) row(join) row(joins) row(leave) /* join_rules.c */          \
-        row(host) row(write) row(emit)                      /* record_rules.c */        \
-        row(fail) row(release)                              /* removal_brake.c */       \
-        row(take)                                           /* vhost_reservations.c */  \
-        row(keep) row(lapse)                                /* lite_request_rules.c */  \
-        row(token)                                          /* join_token_rules.c */    \
-        row(admit) row(enroll)                              /* admission_rules.c */     \
-        row(allow)                                          /* authorization_rules.c */ \
-        row(revoke)                                         /* revoke_rules.c */
+#define HM_REQUESTS(row)                                                                    \
+    row(bootstrap) row(recover) row(join) row(joins) row(leave) /* join_rules.c */          \
+        row(host) row(write) row(emit)                          /* record_rules.c */        \
+        row(fail) row(release)                                  /* removal_brake.c */       \
+        row(takeover)                                           /* vhost_reservations.c */  \
+        row(keep) row(lapse)                                    /* lite_request_rules.c */  \
+        row(token)                                              /* join_token_rules.c */    \
+        row(admit) row(enroll)                                  /* admission_rules.c */     \
+        row(allow)                                              /* authorization_rules.c */ \
+        row(revoke)                                             /* revoke_rules.c */
 #define HM_DECIDE(name)                                                                    \
     void hm_decide_##name(struct hm_state *state, const struct hm_request_##name *request, \
                           struct hm_outcome *out);

@@ -38,9 +38,9 @@ const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct
 #define REST_BYTES sizeof "; also refused: 1000 more; earlier virtual hosts are kept"
 
 /* Returns true if the virtual host is reserved and this claim is not entitled to it. */
-static bool is_kept_from(const struct hm_state *state, const struct hm_allowed *allowed,
-                         const struct hm_id *host, const struct hm_claim *claim,
-                         struct hm_vacant_vhost *reserved)
+static bool is_reserved_against(const struct hm_state *state, const struct hm_allowed *allowed,
+                                const struct hm_id *host, const struct hm_claim *claim,
+                                struct hm_vacant_vhost *reserved)
 {
     return hm_view_reserved(&state->view, claim->key, reserved) &&
            !hm_name_equal(&reserved->service, &claim->owner) &&
@@ -50,11 +50,11 @@ static bool is_kept_from(const struct hm_state *state, const struct hm_allowed *
 
 /* Returns true if the virtual host is reserved for another service, and writes a reason that
  * explains how to take it over. */
-static bool tell_reserved(const struct hm_state *state, const struct hm_allowed *allowed,
-                          const struct hm_id *host, const struct hm_claim *claim, char *reason)
+static bool explain_reserved(const struct hm_state *state, const struct hm_allowed *allowed,
+                             const struct hm_id *host, const struct hm_claim *claim, char *reason)
 {
     struct hm_vacant_vhost reserved;
-    if (!is_kept_from(state, allowed, host, claim, &reserved)) {
+    if (!is_reserved_against(state, allowed, host, claim, &reserved)) {
         return false;
     }
     uint64_t left_ms = reserved.until_ms > state->time_ms ? reserved.until_ms - state->time_ms : 0;
@@ -136,8 +136,8 @@ static enum hm_audience audience_of(const struct sites *sites, const struct hm_c
 
 /* Returns true, and writes a reason, if a stored IP allowlist restricts the virtual host
  * although the host specifies no audience. */
-static bool tell_closed(const struct hm_state *state, const struct sites *sites,
-                        const struct hm_claim *claim, char *reason)
+static bool explain_restricted(const struct hm_state *state, const struct sites *sites,
+                               const struct hm_claim *claim, char *reason)
 {
     HM_LOCAL(hm_buf, list);
     if (!hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key) || !sites->is_read ||
@@ -152,13 +152,13 @@ static bool tell_closed(const struct hm_state *state, const struct sites *sites,
 }
 
 /* Returns true, and writes the reason, if the claim is rejected. */
-static bool tell_why(const struct hm_state *state, const struct hm_allowed *allowed,
-                     const struct hm_id *host, const struct hm_claim *claim, char *reason)
+static bool explain_rejection(const struct hm_state *state, const struct hm_allowed *allowed,
+                              const struct hm_id *host, const struct hm_claim *claim, char *reason)
 {
     const struct hm_record *record = hm_state_find_vhost(state, claim->key);
     struct hm_bytes owner = hm_name_bytes(&claim->owner);
     if ((record || hm_state_allows(allowed, claim->key)) &&
-        tell_reserved(state, allowed, host, claim, reason)) {
+        explain_reserved(state, allowed, host, claim, reason)) {
         return true;
     }
     if (record && !hm_bytes_equal(record->value, owner)) {
@@ -193,8 +193,8 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
     for (uint32_t i = 1; i < count; i++) {
         struct hm_bytes key = claims[i].key;
         if (!hm_name_equal(&claims[i].owner, &claims->owner) ||
-            !(tell_why(state, allowed, host, &claims[i], why) ||
-              tell_closed(state, sites, &claims[i], why))) {
+            !(explain_rejection(state, allowed, host, &claims[i], why) ||
+              explain_restricted(state, sites, &claims[i], why))) {
             continue;
         }
         if (more || used + key.size + REST_BYTES > HM_REASON_BYTES) {
@@ -222,9 +222,9 @@ static bool has_public_tag(const struct hm_host_config *config, const struct hm_
 /* Lists the virtual hosts in `kept` that belong to the rejected service. The host announces them
  * again with the service's current tags, so restricted virtual hosts are omitted if those tags
  * would make them public. */
-static void list_kept(const struct hm_state *state, const struct hm_host_config *config,
-                      const struct hm_claim *kept, uint32_t count, struct hm_claim_refusal *refusal,
-                      struct hm_arena *arena)
+static void list_retained(const struct hm_state *state, const struct hm_host_config *config,
+                          const struct hm_claim *kept, uint32_t count,
+                          struct hm_claim_refusal *refusal, struct hm_arena *arena)
 {
     refusal->kept = hm_arena_alloc(arena, count, sizeof *refusal->kept);
     bool would_open = count && has_public_tag(config, &refusal->service);
@@ -236,7 +236,7 @@ static void list_kept(const struct hm_state *state, const struct hm_host_config 
     }
 }
 
-static bool is_told(const struct hm_refusals *refusals, const struct hm_name *service)
+static bool is_reported(const struct hm_refusals *refusals, const struct hm_name *service)
 {
     return HM_FIND(refusals->refusals, refusals->refusals_count, refusal,
                    hm_name_equal(&refusal->service, service)) ||
@@ -274,15 +274,15 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
         add_refusal(refusals, &whole_host, out->reason, &arena);
     }
     for (uint32_t i = 0; i < count; i++) {
-        if (is_told(refusals, &claims[i].owner) ||
-            !(tell_why(state, &allowed, host, &claims[i], reason) ||
-              tell_closed(state, &sites, &claims[i], reason))) {
+        if (is_reported(refusals, &claims[i].owner) ||
+            !(explain_rejection(state, &allowed, host, &claims[i], reason) ||
+              explain_restricted(state, &sites, &claims[i], reason))) {
             continue;
         }
         name_others(state, &allowed, host, &sites, claims + i, count - i, reason);
         struct hm_claim_refusal refusal = {.service = claims[i].owner};
-        list_kept(state, &sites.config, kept_count ? held + count : NULL, kept_count, &refusal,
-                  &arena);
+        list_retained(state, &sites.config, kept_count ? held + count : NULL, kept_count, &refusal,
+                      &arena);
         if (refusal.kept_count) {
             size_t used = strlen(reason);
             snprintf(reason + used, sizeof reason - used, "; earlier virtual hosts are kept");
@@ -332,8 +332,9 @@ static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm
     }
 }
 
-static void grant(struct hm_state *state, const struct hm_allowed *allowed,
-                  const struct hm_id *host, const struct hm_claim *claim, struct hm_outcome *out)
+static void grant_claim(struct hm_state *state, const struct hm_allowed *allowed,
+                        const struct hm_id *host, const struct hm_claim *claim,
+                        struct hm_outcome *out)
 {
     struct hm_bytes owner = hm_name_bytes(&claim->owner);
     bool has_room = state->view.records.count < GRANTED_RECORDS_MAX;
@@ -341,7 +342,8 @@ static void grant(struct hm_state *state, const struct hm_allowed *allowed,
     bool is_free = has_room && !is_known && hm_state_allows(allowed, claim->key);
     struct hm_vacant_vhost reserved;
     if (hm_view_reserved(&state->view, claim->key, &reserved)) {
-        if ((!is_free && !is_known) || is_kept_from(state, allowed, host, claim, &reserved)) {
+        if ((!is_free && !is_known) ||
+            is_reserved_against(state, allowed, host, claim, &reserved)) {
             return;
         }
         is_free = is_free || !hm_name_equal(&reserved.service, &claim->owner);
@@ -464,7 +466,7 @@ static bool is_refused(const struct hm_state *state, const struct hm_allowed *al
     const struct hm_record *record = hm_state_find_vhost(state, claim->key);
     struct hm_name owner = {0};
     struct hm_vacant_vhost reserved;
-    if (is_kept_from(state, allowed, host, claim, &reserved)) {
+    if (is_reserved_against(state, allowed, host, claim, &reserved)) {
         return true;
     }
     if (!record) {
@@ -608,7 +610,8 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
 static size_t round_of(struct hm_bytes name)
 {
     bool is_early = hm_bytes_begin(name, hm_bytes_of_text("*."));
-    return is_early ? hm_min(HM_SUM(name.data, name.size, letter, *letter == '.'), GRANT_ROUNDS - 1)
+    return is_early ? hm_min(HM_SUM(name.data, name.size, endorsement, *endorsement == '.'),
+                             GRANT_ROUNDS - 1)
                     : GRANT_ROUNDS;
 }
 
@@ -624,7 +627,7 @@ static void grant_claims(struct hm_state *state, const struct hm_host_claims *ho
                 if (round_of(claim->key) == round && out->events < events_max) {
                     /* A grant shifts the records, so the range must be looked up again. */
                     struct hm_allowed allowed = hm_state_allowed(&state->view.records);
-                    grant(state, &allowed, &one->host, claim, out);
+                    grant_claim(state, &allowed, &one->host, claim, out);
                     has_any = true;
                 }
             }

@@ -2,7 +2,7 @@
  * withdraws it, a record of scope vhosts_reserved reserves the name for its service for a day,
  * so that a machine restart cannot change its owner. After a failure, the record of scope vhosts
  * also remains, so that DNS and nginx treat the name as unavailable instead of unknown. Another
- * service can get the name earlier only through an operator's request_take, or on the host that
+ * service can get the name earlier only through an operator's request_takeover, or on the host that
  * served the name last (vhost_grants.c). A virtual host that a running service dropped is not
  * reserved. */
 #include "core/base/memory.h"
@@ -12,7 +12,7 @@
 /* The duration of a reservation and the time that a service has to announce a virtual host after
  * taking it over (both in log time), and the maximum number of reservations. */
 #define RESERVED_MS  (24u * 3600u * 1000u)
-#define TAKEN_MS     60000u
+#define TAKEOVER_MS  60000u
 #define RESERVED_MAX 16384u
 
 /* Event limit for one request, below HM_STATE_EVENTS_MAX. The leader repeats the request for the
@@ -142,8 +142,8 @@ void hm_state_end_reserved(struct hm_state *state, uint64_t until_ms, struct hm_
 /* ---- taking over ---- */
 
 /* Returns true, with the refusal in `out`, if the service may not take over the virtual host. */
-static bool is_kept_back(const struct hm_state *state, const struct hm_claim *claim,
-                         struct hm_outcome *out)
+static bool is_takeover_refused(const struct hm_state *state, const struct hm_claim *claim,
+                                struct hm_outcome *out)
 {
     struct hm_vacant_vhost reserved;
     struct hm_name owner;
@@ -161,16 +161,18 @@ static bool is_kept_back(const struct hm_state *state, const struct hm_claim *cl
     return out->status != HM_OK;
 }
 
-bool hm_state_refuses_take(const struct hm_state *state, const struct hm_request_take *request,
-                           struct hm_outcome *out)
+bool hm_state_refuses_takeover(const struct hm_state *state,
+                               const struct hm_request_takeover *request, struct hm_outcome *out)
 {
-    return HM_FIND(request->claims, request->claims_count, claim, is_kept_back(state, claim, out));
+    return HM_FIND(request->claims, request->claims_count, claim,
+                   is_takeover_refused(state, claim, out));
 }
 
 /* Transfers a reserved virtual host to the service: immediately if one of the service's hosts
  * already claims it, and otherwise by a reservation that gives the operator one minute to
  * announce it. */
-static void take_over(struct hm_state *state, const struct hm_claim *claim, struct hm_outcome *out)
+static void transfer_vhost(struct hm_state *state, const struct hm_claim *claim,
+                           struct hm_outcome *out)
 {
     struct hm_vacant_vhost reserved;
     struct hm_bytes owner = hm_name_bytes(&claim->owner);
@@ -180,7 +182,7 @@ static void take_over(struct hm_state *state, const struct hm_claim *claim, stru
         return; /* the virtual host is free, or already belongs to the service */
     }
     if (!waits && hm_name_equal(&reserved.service, &claim->owner) &&
-        reserved.until_ms > state->time_ms + TAKEN_MS) {
+        reserved.until_ms > state->time_ms + TAKEOVER_MS) {
         return; /* do not let an arbitrary host shorten the reservation */
     }
     if (waits) {
@@ -188,7 +190,7 @@ static void take_over(struct hm_state *state, const struct hm_claim *claim, stru
     } else {
         put_reservation(state, claim->key,
                         &(struct hm_vacant_vhost){.service = claim->owner,
-                                                  .until_ms = state->time_ms + TAKEN_MS,
+                                                  .until_ms = state->time_ms + TAKEOVER_MS,
                                                   .granted = state->view.index + 1},
                         out);
     }
@@ -197,8 +199,8 @@ static void take_over(struct hm_state *state, const struct hm_claim *claim, stru
     }
 }
 
-void hm_decide_take(struct hm_state *state, const struct hm_request_take *request,
-                    struct hm_outcome *out)
+void hm_decide_takeover(struct hm_state *state, const struct hm_request_takeover *request,
+                        struct hm_outcome *out)
 {
     const struct hm_member *member = hm_members_find(&state->view.members, &state->origin);
     if (!member ||
@@ -206,10 +208,10 @@ void hm_decide_take(struct hm_state *state, const struct hm_request_take *reques
         hm_state_refuse(out, HM_DENIED,
                         "only nodes with the host or control role can take over a virtual host");
     } else {
-        (void)hm_state_refuses_take(state, request, out);
+        (void)hm_state_refuses_takeover(state, request, out);
     }
     for (uint32_t i = 0; i < request->claims_count && out->status == HM_OK; i++) {
-        take_over(state, &request->claims[i], out);
+        transfer_vhost(state, &request->claims[i], out);
     }
     if (out->events) {
         hm_state_grant_waiting(state, out); /* stores a granted wildcard's IP allowlist */

@@ -113,9 +113,11 @@ bool hm_view_next_braked(const struct hm_view *view, struct hm_id *host, struct 
 
 /* ---- host names and addresses ---- */
 
-bool hm_view_place(const struct hm_view *view, const struct hm_id *host, struct hm_host_place *out)
+bool hm_view_host_address(const struct hm_view *view, const struct hm_id *host,
+                          struct hm_host_address *out)
 {
-    return READ(hm_records_of_host(&view->records, HM_SCOPE_HOST_ADDRESSES, host), host_place, out);
+    return READ(hm_records_of_host(&view->records, HM_SCOPE_HOST_ADDRESSES, host), host_address,
+                out);
 }
 
 /* ---- reserved virtual hosts ---- */

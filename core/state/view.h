@@ -41,7 +41,8 @@ bool hm_view_host(const struct hm_view *view, const struct hm_id *host, struct h
 
 /* Reads the name and address of a host with a committed config. Returns false if the record does
  * not exist (yet). */
-bool hm_view_place(const struct hm_view *view, const struct hm_id *host, struct hm_host_place *out);
+bool hm_view_host_address(const struct hm_view *view, const struct hm_id *host,
+                          struct hm_host_address *out);
 
 /* Finds a lite client by name, ignoring case. Returns false if there is none. */
 bool hm_view_lite(const struct hm_view *view, const struct hm_name *name, struct hm_lite *out);

@@ -40,7 +40,7 @@ static void hash_check(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], const uint8_
 }
 
 /* Copies the signed fields into `out`, because Ed25519 needs contiguous input. Returns the size. */
-static size_t signed_part(const uint8_t *frame, size_t body_size, uint8_t *out)
+static size_t copy_signed_fields(const uint8_t *frame, size_t body_size, uint8_t *out)
 {
     static const uint8_t context[] = "hivemind enroll";
     size_t at = sizeof context - 1;
@@ -58,7 +58,7 @@ static size_t signed_part(const uint8_t *frame, size_t body_size, uint8_t *out)
 /* Derives the key that encrypts an answer. Returns false if `their_key` is invalid. */
 static bool answer_subkey(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], const uint8_t *own_secret,
                           const uint8_t *their_key, const uint8_t *answer_key,
-                          const struct hm_enroll_question *question, uint8_t out[HM_KEY_BYTES])
+                          const struct hm_enroll_request *request, uint8_t out[HM_KEY_BYTES])
 {
     static const uint8_t context[] = "hivemind enroll answer";
     uint8_t shared[crypto_scalarmult_BYTES];
@@ -70,8 +70,8 @@ static bool answer_subkey(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], const uin
     crypto_generichash_update(&state, context, sizeof context - 1);
     crypto_generichash_update(&state, shared, sizeof shared);
     crypto_generichash_update(&state, answer_key, 32);
-    crypto_generichash_update(&state, question->fresh_key, sizeof question->fresh_key);
-    crypto_generichash_update(&state, question->check, sizeof question->check);
+    crypto_generichash_update(&state, request->fresh_key, sizeof request->fresh_key);
+    crypto_generichash_update(&state, request->check, sizeof request->check);
     crypto_generichash_final(&state, out, HM_KEY_BYTES);
     hm_wipe(shared, sizeof shared);
     hm_wipe(&state, sizeof state);
@@ -126,22 +126,23 @@ void hm_enroll_sign_answer(const struct hm_root_key *root, const struct hm_enrol
 
 /* ---- the joining machine ---- */
 
-void hm_enroll_ask(const struct hm_token *token, const uint8_t secret[HM_ENROLL_SECRET_BYTES],
-                   struct hm_bytes body, uint8_t frame[HM_ENROLL_FRAME_BYTES])
+void hm_enroll_build_request(const struct hm_token *token,
+                             const uint8_t secret[HM_ENROLL_SECRET_BYTES], struct hm_bytes body,
+                             uint8_t frame[HM_ENROLL_FRAME_BYTES])
 {
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
     uint8_t secret_key[HM_TOKEN_SECRET_BYTES];
     uint8_t text[SIGNED_BYTES_MAX];
     HM_ASSERT(body.size <= HM_ENROLL_BODY_MAX);
     memset(frame, 0, HM_ENROLL_FRAME_BYTES);
-    frame[0] = HM_ENROLL_QUESTION;
+    frame[0] = HM_ENROLL_REQUEST;
     frame[1] = VERSION;
     crypto_scalarmult_base(frame + FRESH_KEY_AT, secret);
     hm_seal_put_le(frame + LENGTH_AT, body.size, 2);
     memcpy(frame + BODY_AT, body.data, body.size);
     hm_token_sign_keys(token, public_key, secret_key);
-    crypto_sign_detached(frame + SIGNATURE_AT, NULL, text, signed_part(frame, body.size, text),
-                         secret_key);
+    crypto_sign_detached(frame + SIGNATURE_AT, NULL, text,
+                         copy_signed_fields(frame, body.size, text), secret_key);
     hash_check(token->key_hash, frame, body.size, frame + CHECK_AT);
     hm_wipe(secret_key, sizeof secret_key);
 }
@@ -157,7 +158,7 @@ void hm_enroll_prove(const uint8_t secret[HM_ENROLL_SECRET_BYTES],
     uint8_t public_key[crypto_sign_PUBLICKEYBYTES];
     crypto_sign_seed_keypair(public_key, secret_key, secret);
     crypto_sign_detached(frame + MACHINE_SIGNATURE_AT, NULL, text,
-                         signed_part(frame, body_size, text), secret_key);
+                         copy_signed_fields(frame, body_size, text), secret_key);
     hm_wipe(secret_key, sizeof secret_key);
 }
 
@@ -167,7 +168,7 @@ bool hm_enroll_is_of(struct hm_bytes frame, struct hm_bytes public_key)
     size_t body_size = (size_t)hm_seal_get_le(frame.data + LENGTH_AT, 2);
     return public_key.size == HM_PUBLIC_KEY_BYTES &&
            crypto_sign_verify_detached(frame.data + MACHINE_SIGNATURE_AT, text,
-                                       signed_part(frame.data, body_size, text),
+                                       copy_signed_fields(frame.data, body_size, text),
                                        public_key.data) == 0;
 }
 
@@ -205,18 +206,18 @@ enum hm_status hm_enroll_open(const struct hm_token *token,
                               const uint8_t question[HM_ENROLL_FRAME_BYTES], struct hm_bytes frame,
                               struct hm_key *key, bool *has_key, struct hm_buf *out)
 {
-    struct hm_enroll_question asked;
+    struct hm_enroll_request requested;
     uint8_t subkey[HM_KEY_BYTES];
     HM_LOCAL(hm_buf, content);
     if (frame.size <= SEALED_AT + HM_SEAL_TAG_BYTES || frame.size > HM_ENROLL_FRAME_BYTES ||
         frame.data[0] != HM_ENROLL_ANSWER || frame.data[1] != VERSION) {
         return HM_BAD_BYTES;
     }
-    memcpy(asked.check, question + CHECK_AT, sizeof asked.check);
-    memcpy(asked.fresh_key, question + FRESH_KEY_AT, sizeof asked.fresh_key);
+    memcpy(requested.check, question + CHECK_AT, sizeof requested.check);
+    memcpy(requested.fresh_key, question + FRESH_KEY_AT, sizeof requested.fresh_key);
     const uint8_t *answer_key = frame.data + ANSWER_KEY_AT;
     enum hm_status status = HM_UNSEALED;
-    if (answer_subkey(token->key_hash, secret, answer_key, answer_key, &asked, subkey) &&
+    if (answer_subkey(token->key_hash, secret, answer_key, answer_key, &requested, subkey) &&
         hm_seal_unseal(subkey, 0, (struct hm_bytes){frame.data, SEALED_AT},
                        (struct hm_bytes){frame.data + SEALED_AT, frame.size - SEALED_AT},
                        &content)) {
@@ -250,10 +251,10 @@ bool hm_enroll_is_authentic(const struct hm_key *key, const uint8_t question[HM_
 /* ---- the responding member ---- */
 
 enum hm_status hm_enroll_read(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], struct hm_bytes frame,
-                              struct hm_enroll_question *out, struct hm_bytes *body)
+                              struct hm_enroll_request *out, struct hm_bytes *body)
 {
     uint8_t check[HM_ENROLL_CHECK_BYTES];
-    if (frame.size != HM_ENROLL_FRAME_BYTES || !hm_enroll_is_question(frame) ||
+    if (frame.size != HM_ENROLL_FRAME_BYTES || !hm_enroll_is_request(frame) ||
         frame.data[1] != VERSION) {
         return HM_BAD_BYTES;
     }
@@ -298,12 +299,12 @@ bool hm_enroll_is_signed(struct hm_bytes frame, struct hm_bytes public_key)
     size_t body_size = (size_t)hm_seal_get_le(frame.data + LENGTH_AT, 2);
     return public_key.size == HM_TOKEN_PUBLIC_BYTES &&
            crypto_sign_verify_detached(frame.data + SIGNATURE_AT, text,
-                                       signed_part(frame.data, body_size, text),
+                                       copy_signed_fields(frame.data, body_size, text),
                                        public_key.data) == 0;
 }
 
 enum hm_status hm_enroll_reply(const struct hm_key *key, bool with_key,
-                               const struct hm_enroll_question *question,
+                               const struct hm_enroll_request *request,
                                const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                                struct hm_bytes message, struct hm_buf *out)
 {
@@ -315,7 +316,7 @@ enum hm_status hm_enroll_reply(const struct hm_key *key, bool with_key,
     HM_ASSERT(message.size <= HM_ENROLL_REPLY_MAX);
     hm_token_hash_key(key, key_hash);
     crypto_scalarmult_base(head + ANSWER_KEY_AT, secret);
-    if (!answer_subkey(key_hash, secret, question->fresh_key, head + ANSWER_KEY_AT, question,
+    if (!answer_subkey(key_hash, secret, request->fresh_key, head + ANSWER_KEY_AT, request,
                        subkey)) {
         return HM_BAD_BYTES;
     }

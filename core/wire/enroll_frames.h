@@ -33,7 +33,7 @@
 #include "core/wire/token_text.h"
 
 #define HM_ENROLL_FRAME_BYTES  1200u
-#define HM_ENROLL_QUESTION     0x71u
+#define HM_ENROLL_REQUEST      0x71u
 #define HM_ENROLL_ANSWER       0x72u
 #define HM_ENROLL_BODY_MAX     512u  /* limit of a question's body */
 #define HM_ENROLL_REPLY_MAX    1080u /* limit of the message in an answer, with its signature */
@@ -41,7 +41,7 @@
 #define HM_ENROLL_CHECK_BYTES  16
 
 /* The fields of a request that are needed to answer it. `check` identifies the request. */
-struct hm_enroll_question {
+struct hm_enroll_request {
     uint8_t check[HM_ENROLL_CHECK_BYTES];
     uint8_t fresh_key[32];
 };
@@ -55,15 +55,16 @@ void hm_enroll_crypt_request(const uint8_t key_hash[HM_TOKEN_HASH_BYTES],
 
 /* Builds a request in `frame`. `secret` is random; the caller keeps it to open the answer, and
  * then wipes it. The body has at most HM_ENROLL_BODY_MAX bytes (asserted). */
-void hm_enroll_ask(const struct hm_token *token, const uint8_t secret[HM_ENROLL_SECRET_BYTES],
-                   struct hm_bytes body, uint8_t frame[HM_ENROLL_FRAME_BYTES]);
-/* Signs a frame of hm_enroll_ask with the node key that has this seed. */
+void hm_enroll_build_request(const struct hm_token *token,
+                             const uint8_t secret[HM_ENROLL_SECRET_BYTES], struct hm_bytes body,
+                             uint8_t frame[HM_ENROLL_FRAME_BYTES]);
+/* Signs a frame of hm_enroll_build_request with the node key that has this seed. */
 void hm_enroll_prove(const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                      uint8_t frame[HM_ENROLL_FRAME_BYTES]);
-/* Opens the answer to `question`, the whole frame that hm_enroll_ask made. Appends its message and
- * signature to `out`. `key` gets the public root key and, if `has_key`, the cluster key.
- * HM_BAD_BYTES: not an answer. HM_UNSEALED: the keys do not match the token, or the answer belongs
- * to another question. */
+/* Opens the answer to `question`, the whole frame that hm_enroll_build_request made. Appends its
+ * message and signature to `out`. `key` gets the public root key and, if `has_key`, the cluster
+ * key. HM_BAD_BYTES: not an answer. HM_UNSEALED: the keys do not match the token, or the answer
+ * belongs to another question. */
 HM_MUST_USE enum hm_status hm_enroll_open(const struct hm_token *token,
                                           const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                                           const uint8_t question[HM_ENROLL_FRAME_BYTES],
@@ -90,15 +91,15 @@ void hm_enroll_sign_answer(const struct hm_root_key *root, const struct hm_enrol
 /* ---- the responding member ---- */
 
 /* Returns true if the frame's first byte marks it as an enrollment request. */
-static inline bool hm_enroll_is_question(struct hm_bytes frame)
+static inline bool hm_enroll_is_request(struct hm_bytes frame)
 {
-    return frame.size > 0 && frame.data[0] == HM_ENROLL_QUESTION;
+    return frame.size > 0 && frame.data[0] == HM_ENROLL_REQUEST;
 }
 /* Verifies a request's MAC, which is cheap. Returns HM_BAD_BYTES if the frame is malformed, and
  * HM_UNSEALED if the sender has no token of this cluster. `body` points into the frame, and is
  * not yet trusted. */
 HM_MUST_USE enum hm_status hm_enroll_read(const uint8_t key_hash[HM_TOKEN_HASH_BYTES],
-                                          struct hm_bytes frame, struct hm_enroll_question *out,
+                                          struct hm_bytes frame, struct hm_enroll_request *out,
                                           struct hm_bytes *body);
 /* Replaces a message request_shown_token with the request_enroll that it contains, without
  * verifying the signatures. Returns false, with the message unchanged, if the message has
@@ -113,6 +114,6 @@ HM_MUST_USE bool hm_enroll_is_of(struct hm_bytes frame, struct hm_bytes public_k
  * random, and the caller wipes it. The message has at most HM_ENROLL_REPLY_MAX bytes (asserted).
  * Returns HM_BAD_BYTES, and appends nothing, if the request's fresh key is invalid. */
 HM_MUST_USE enum hm_status hm_enroll_reply(const struct hm_key *key, bool with_key,
-                                           const struct hm_enroll_question *question,
+                                           const struct hm_enroll_request *question,
                                            const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                                            struct hm_bytes message, struct hm_buf *out);

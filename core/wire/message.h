@@ -53,7 +53,7 @@ enum hm_health {
 };
 /* change_instance.what */
 enum hm_instance_change { HM_UNDRAIN, HM_DRAIN, HM_WITHDRAW, HM_SET_TAGS, HM_PASSES, HM_FAILS };
-/* role_ask.source */
+/* role_call.source */
 enum hm_request_source { HM_SOURCE_CLIENT, HM_SOURCE_MODULE, HM_SOURCE_PEER };
 /* log_change.what */
 enum hm_log_change_kind {

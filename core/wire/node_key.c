@@ -47,40 +47,41 @@ struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random
 
 /* ---- letters ---- */
 
-static void put_signed_text(const struct hm_letter *letter, struct hm_buf *out)
+static void put_signed_text(const struct hm_endorsement *endorsement, struct hm_buf *out)
 {
     hm_buf_append_text(out, "hivemind letter");
-    hm_put_u8(out, letter->kind);
-    hm_buf_append(out, letter->key.bytes, sizeof letter->key.bytes);
-    hm_buf_append(out, letter->public_key.data, letter->public_key.size);
+    hm_put_u8(out, endorsement->kind);
+    hm_buf_append(out, endorsement->key.bytes, sizeof endorsement->key.bytes);
+    hm_buf_append(out, endorsement->public_key.data, endorsement->public_key.size);
 }
 
-void hm_endorsement_sign(const struct hm_node_key *signer, struct hm_letter *letter,
+void hm_endorsement_sign(const struct hm_node_key *signer, struct hm_endorsement *endorsement,
                          struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, text);
     uint8_t signature[HM_SIGNATURE_BYTES];
-    put_signed_text(letter, &text);
+    put_signed_text(endorsement, &text);
     crypto_sign_detached(signature, NULL, text.data, text.size, signer->secret);
-    letter->signer =
+    endorsement->signer =
         hm_arena_copy(arena, (struct hm_bytes){signer->public_key, HM_PUBLIC_KEY_BYTES});
-    letter->signature = hm_arena_copy(arena, (struct hm_bytes){signature, sizeof signature});
+    endorsement->signature = hm_arena_copy(arena, (struct hm_bytes){signature, sizeof signature});
 }
 
-struct hm_id hm_endorsement_signer(const struct hm_letter *letter)
+struct hm_id hm_endorsement_signer(const struct hm_endorsement *endorsement)
 {
-    return letter->signer.size == HM_PUBLIC_KEY_BYTES ? hm_key_id_of_public(letter->signer.data)
-                                                      : (struct hm_id){{0}};
+    return endorsement->signer.size == HM_PUBLIC_KEY_BYTES
+               ? hm_key_id_of_public(endorsement->signer.data)
+               : (struct hm_id){{0}};
 }
 
-bool hm_endorsement_is_signed(const struct hm_letter *letter)
+bool hm_endorsement_is_signed(const struct hm_endorsement *endorsement)
 {
     HM_LOCAL(hm_buf, text);
-    put_signed_text(letter, &text);
-    return letter->signer.size == HM_PUBLIC_KEY_BYTES &&
-           letter->signature.size == HM_SIGNATURE_BYTES &&
-           crypto_sign_verify_detached(letter->signature.data, text.data, text.size,
-                                       letter->signer.data) == 0;
+    put_signed_text(endorsement, &text);
+    return endorsement->signer.size == HM_PUBLIC_KEY_BYTES &&
+           endorsement->signature.size == HM_SIGNATURE_BYTES &&
+           crypto_sign_verify_detached(endorsement->signature.data, text.data, text.size,
+                                       endorsement->signer.data) == 0;
 }
 
 /* ---- lite clients ---- */
@@ -134,11 +135,12 @@ bool hm_lite_key_parse(const char *text, struct hm_lite_key *out)
     return is_valid;
 }
 
-struct hm_letter hm_endorsement_of_keepalive(const struct hm_message *keepalive)
+struct hm_endorsement hm_endorsement_of_keepalive(const struct hm_message *keepalive)
 {
     HM_LOCAL(hm_buf, bytes);
-    struct hm_letter letter = {.kind = HM_ENDORSEMENT_KEEPALIVE};
+    struct hm_endorsement endorsement = {.kind = HM_ENDORSEMENT_KEEPALIVE};
     hm_message_encode(&bytes, keepalive);
-    crypto_generichash(letter.key.bytes, sizeof letter.key.bytes, bytes.data, bytes.size, NULL, 0);
-    return letter;
+    crypto_generichash(endorsement.key.bytes, sizeof endorsement.key.bytes, bytes.data, bytes.size,
+                       NULL, 0);
+    return endorsement;
 }

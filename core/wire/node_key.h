@@ -40,12 +40,12 @@ enum hm_endorsement_kind {
 
 /* Signs the letter's `kind`, `key` and `public_key`. Allocates its `signer` and `signature` in
  * `arena`. */
-void hm_endorsement_sign(const struct hm_node_key *signer, struct hm_letter *letter,
+void hm_endorsement_sign(const struct hm_node_key *signer, struct hm_endorsement *endorsement,
                          struct hm_arena *arena);
 /* Returns the key ID of the letter's claimed signer, or the zero ID if `signer` is malformed. */
-struct hm_id hm_endorsement_signer(const struct hm_letter *letter);
+struct hm_id hm_endorsement_signer(const struct hm_endorsement *endorsement);
 /* Returns true if the letter's signature is valid for its claimed signer. Takes about 60 us. */
-HM_MUST_USE bool hm_endorsement_is_signed(const struct hm_letter *letter);
+HM_MUST_USE bool hm_endorsement_is_signed(const struct hm_endorsement *endorsement);
 
 /* Returns the ID of the lite client with this key: the key ID, with the first 4 bytes set to the
  * complement of the last 4. From the ID alone, a keeper can determine that keepalives must be
@@ -62,4 +62,4 @@ bool hm_lite_key_equal(const struct hm_lite_key *a, const struct hm_lite_key *b)
  * other text. */
 HM_MUST_USE bool hm_lite_key_parse(const char *text, struct hm_lite_key *out);
 /* Returns the unsigned letter that follows this keepalive in its datagram. */
-struct hm_letter hm_endorsement_of_keepalive(const struct hm_message *keepalive);
+struct hm_endorsement hm_endorsement_of_keepalive(const struct hm_message *keepalive);

@@ -64,60 +64,63 @@ bool hm_token_is_certified(const struct hm_roots *roots, struct hm_bytes certifi
 
 /* ---- letters ---- */
 
-static struct hm_letter letter_for(enum hm_endorsement_kind kind, const struct hm_node_key *key)
+static struct hm_endorsement endorsement_for(enum hm_endorsement_kind kind,
+                                             const struct hm_node_key *key)
 {
-    return (struct hm_letter){.kind = (uint8_t)kind,
-                              .key = key->id,
-                              .public_key = {key->public_key, sizeof key->public_key}};
+    return (struct hm_endorsement){.kind = (uint8_t)kind,
+                                   .key = key->id,
+                                   .public_key = {key->public_key, sizeof key->public_key}};
 }
 
-static void put_signed_letter(const struct hm_node_key *signer, struct hm_letter letter,
-                              struct hm_buf *out)
+static void put_signed_endorsement(const struct hm_node_key *signer,
+                                   struct hm_endorsement endorsement, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
-    hm_endorsement_sign(signer, &letter, &arena);
-    hm_message_encode(out, &HM_MSG(signed_letter, letter));
+    hm_endorsement_sign(signer, &endorsement, &arena);
+    hm_message_encode(out, &HM_MSG(signed_endorsement, endorsement));
 }
 
 void hm_endorsement_put_token(const struct hm_token *token, const struct hm_node_key *key,
                               struct hm_buf *out)
 {
     HM_LOCAL(hm_node_key, signer);
-    struct hm_letter letter = letter_for(HM_ENDORSEMENT_JOINS, key);
-    letter.certificate = hm_token_certificate(token);
+    struct hm_endorsement endorsement = endorsement_for(HM_ENDORSEMENT_JOINS, key);
+    endorsement.certificate = hm_token_certificate(token);
     hm_token_sign_keys(token, signer.public_key, signer.secret);
-    put_signed_letter(&signer, letter, out);
+    put_signed_endorsement(&signer, endorsement, out);
 }
 
 void hm_endorsement_put_root(const struct hm_root_key *root, const struct hm_node_key *key,
                              struct hm_buf *out)
 {
     uint8_t signature[HM_SIGNATURE_BYTES];
-    struct hm_letter letter = letter_for(HM_ENDORSEMENT_ROOT, key);
-    hm_root_key_sign(root, ROOT_SIGNS_ADMISSION, letter.public_key, signature);
-    letter.signature = (struct hm_bytes){signature, sizeof signature};
-    hm_message_encode(out, &HM_MSG(signed_letter, letter));
+    struct hm_endorsement endorsement = endorsement_for(HM_ENDORSEMENT_ROOT, key);
+    hm_root_key_sign(root, ROOT_SIGNS_ADMISSION, endorsement.public_key, signature);
+    endorsement.signature = (struct hm_bytes){signature, sizeof signature};
+    hm_message_encode(out, &HM_MSG(signed_endorsement, endorsement));
 }
 
 void hm_endorsement_put_nginx(const struct hm_node_key *daemon, const struct hm_node_key *key,
                               struct hm_buf *out)
 {
-    put_signed_letter(daemon, letter_for(HM_ENDORSEMENT_NGINX, key), out);
+    put_signed_endorsement(daemon, endorsement_for(HM_ENDORSEMENT_NGINX, key), out);
 }
 
-bool hm_endorsement_is_authentic(const struct hm_letter *letter, const struct hm_roots *roots)
+bool hm_endorsement_is_authentic(const struct hm_endorsement *endorsement,
+                                 const struct hm_roots *roots)
 {
-    if (letter->public_key.size != HM_PUBLIC_KEY_BYTES) {
+    if (endorsement->public_key.size != HM_PUBLIC_KEY_BYTES) {
         return false;
     }
-    struct hm_id key = hm_key_id_of_public(letter->public_key.data);
-    if (!hm_id_equal(&key, &letter->key)) {
+    struct hm_id key = hm_key_id_of_public(endorsement->public_key.data);
+    if (!hm_id_equal(&key, &endorsement->key)) {
         return false;
     }
-    if (letter->kind == HM_ENDORSEMENT_ROOT) {
-        return hm_roots_verify(roots, ROOT_SIGNS_ADMISSION, letter->public_key, letter->signature);
+    if (endorsement->kind == HM_ENDORSEMENT_ROOT) {
+        return hm_roots_verify(roots, ROOT_SIGNS_ADMISSION, endorsement->public_key,
+                               endorsement->signature);
     }
-    return hm_endorsement_is_signed(letter) &&
-           (letter->certificate.size == 0 ||
-            hm_token_is_certified(roots, letter->certificate, letter->signer));
+    return hm_endorsement_is_signed(endorsement) &&
+           (endorsement->certificate.size == 0 ||
+            hm_token_is_certified(roots, endorsement->certificate, endorsement->signer));
 }

@@ -25,7 +25,8 @@ HM_MUST_USE bool hm_token_read_terms(struct hm_bytes certificate, struct hm_aren
 HM_MUST_USE bool hm_token_is_certified(const struct hm_roots *roots, struct hm_bytes certificate,
                                        struct hm_bytes public_key);
 
-/* Each of these appends a message signed_letter, which follows the joins of the node with `key`. */
+/* Each of these appends a message signed_endorsement, which follows the joins of the node with
+ * `key`. */
 void hm_endorsement_put_token(const struct hm_token *token, const struct hm_node_key *key,
                               struct hm_buf *out);
 void hm_endorsement_put_root(const struct hm_root_key *root, const struct hm_node_key *key,
@@ -34,5 +35,5 @@ void hm_endorsement_put_nginx(const struct hm_node_key *daemon, const struct hm_
                               struct hm_buf *out);
 /* Verifies all signatures of such a letter, and that its public key has its key id. The state
  * machine decides whether the token or the daemon may admit that key. */
-HM_MUST_USE bool hm_endorsement_is_authentic(const struct hm_letter *letter,
+HM_MUST_USE bool hm_endorsement_is_authentic(const struct hm_endorsement *endorsement,
                                              const struct hm_roots *roots);

@@ -212,7 +212,7 @@ void hm_peer_seal_brief(struct hm_peer_seal *seal, uint64_t cluster,
 enum hm_status hm_peer_seal_answer(struct hm_peer_seal *seal, uint64_t cluster,
                                    const struct hm_peer_frame *question, struct hm_buf *out)
 {
-    HM_ASSERT(question->kind == HM_PEER_QUESTION);
+    HM_ASSERT(question->kind == HM_PEER_HELLO_OR_FULL);
     struct hm_peer_session session; /* only its outgoing key is used */
     uint8_t echo[SALT_BYTES];
     enum hm_status status = derive_session(seal, &question->sender, seal->key->bytes, &session);
@@ -327,7 +327,7 @@ static enum hm_status open_introduced(struct hm_peer_seal *seal, struct hm_bytes
         if (kind == HM_FRAME_ANSWER) {
             return HM_REPLAYED; /* replying to an answer could cause an endless loop */
         }
-        *opened = (struct hm_peer_frame){.kind = HM_PEER_QUESTION,
+        *opened = (struct hm_peer_frame){.kind = HM_PEER_HELLO_OR_FULL,
                                          .sender = introduction.sender,
                                          .named_salt = introduction.named_salt};
         return HM_OK;

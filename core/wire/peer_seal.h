@@ -71,7 +71,7 @@ enum hm_peer_frame_kind {
     HM_PEER_ANSWER,  /* an answer of `session`, which echoes `named_salt` */
     /* A hello, or a full frame for another process. It contains `named_salt` and requires an
      * answer. `sender` is not authenticated, and `session` is NULL. */
-    HM_PEER_QUESTION,
+    HM_PEER_HELLO_OR_FULL,
 };
 
 struct hm_peer_frame {
@@ -92,8 +92,8 @@ void hm_peer_seal_full(struct hm_peer_seal *seal, uint64_t cluster,
 void hm_peer_seal_brief(struct hm_peer_seal *seal, uint64_t cluster,
                         const struct hm_peer_session *session, struct hm_bytes payload,
                         struct hm_buf *out);
-/* Appends the answer to a frame of kind HM_PEER_QUESTION; creates no session. HM_BUSY, HM_DENIED:
- * as for hm_peer_open, and nothing is appended. */
+/* Appends the answer to a frame of kind HM_PEER_HELLO_OR_FULL; creates no session. HM_BUSY,
+ * HM_DENIED: as for hm_peer_open, and nothing is appended. */
 HM_MUST_USE enum hm_status hm_peer_seal_answer(struct hm_peer_seal *seal, uint64_t cluster,
                                                const struct hm_peer_frame *question,
                                                struct hm_buf *out);

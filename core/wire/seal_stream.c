@@ -32,10 +32,10 @@ enum hm_status hm_preamble_read(const struct hm_key *key, const uint8_t in[HM_PR
 }
 
 /* `acceptor` is NULL for a stream between two clusters. */
-static void derive(struct hm_stream_seal *stream, const struct hm_key *key,
-                   const uint8_t connector[HM_PREAMBLE_BYTES],
-                   const uint8_t answer[HM_PREAMBLE_BYTES], const struct hm_id *acceptor,
-                   enum hm_stream_direction direction)
+static void derive_keys(struct hm_stream_seal *stream, const struct hm_key *key,
+                        const uint8_t connector[HM_PREAMBLE_BYTES],
+                        const uint8_t answer[HM_PREAMBLE_BYTES], const struct hm_id *acceptor,
+                        enum hm_stream_direction direction)
 {
     const char *context = acceptor ? "hivemind bound stream" : "hivemind stream";
     const uint8_t way = (uint8_t)direction;
@@ -58,7 +58,7 @@ void hm_stream_seal_init(struct hm_stream_seal *stream, const struct hm_key *key
                          const uint8_t acceptor[HM_PREAMBLE_BYTES],
                          enum hm_stream_direction direction)
 {
-    derive(stream, key, connector, acceptor, NULL, direction);
+    derive_keys(stream, key, connector, acceptor, NULL, direction);
 }
 
 void hm_greeting_make(const struct hm_key *key, uint64_t cluster,
@@ -71,10 +71,10 @@ void hm_greeting_make(const struct hm_key *key, uint64_t cluster,
     hm_preamble_make(key, cluster, random, out);
     out[0] = VERSION_BOUND;
     memcpy(out + HM_PREAMBLE_BYTES, self->bytes, sizeof self->bytes);
-    derive(&back, key, connector, out, self, HM_STREAM_FROM_ACCEPTOR);
+    derive_keys(&back, key, connector, out, self, HM_STREAM_FROM_ACCEPTOR);
     hm_stream_seal(&back, (struct hm_bytes){0}, &proof);
     memcpy(out + HM_PREAMBLE_BYTES + sizeof self->bytes, proof.data, HM_STREAM_FRAME_EXTRA);
-    derive(in, key, connector, out, self, HM_STREAM_FROM_CONNECTOR);
+    derive_keys(in, key, connector, out, self, HM_STREAM_FROM_CONNECTOR);
     hm_stream_seal_fini(&back);
 }
 
@@ -92,7 +92,7 @@ enum hm_status hm_greeting_read(const struct hm_key *key,
     /* A greeting gets version 3 when it is signed, after its frame was sealed. */
     uint8_t answer[HM_PREAMBLE_BYTES] = {VERSION_BOUND};
     memcpy(answer + 1, in + 1, sizeof answer - 1);
-    derive(&back, key, connector, answer, &id, HM_STREAM_FROM_ACCEPTOR);
+    derive_keys(&back, key, connector, answer, &id, HM_STREAM_FROM_ACCEPTOR);
     enum hm_status status = hm_stream_frame_bytes(proof, &size);
     if (status != HM_OK || size != proof.size ||
         (in[0] != VERSION_BOUND && in[0] != HM_SEAL_VERSION_SIGNED)) {
@@ -102,7 +102,7 @@ enum hm_status hm_greeting_read(const struct hm_key *key,
     }
     if (status == HM_OK) {
         *peer = id;
-        derive(out, key, connector, answer, &id, HM_STREAM_FROM_CONNECTOR);
+        derive_keys(out, key, connector, answer, &id, HM_STREAM_FROM_CONNECTOR);
     }
     hm_stream_seal_fini(&back);
     return status;

@@ -21,7 +21,7 @@ static bool equals_nocase(struct hm_bytes text, const char *word)
 
 /* Consumes `rest` up to and including the first separator, and returns the text before it. Without
  * a separator, returns all of `rest` and sets rest->data to NULL. */
-static struct hm_bytes take_until(struct hm_bytes *rest, char separator)
+static struct hm_bytes handle_until(struct hm_bytes *rest, char separator)
 {
     const uint8_t *end = rest->size ? memchr(rest->data, separator, rest->size) : NULL;
     struct hm_bytes first = {rest->data, end ? (size_t)(end - rest->data) : rest->size};
@@ -57,12 +57,12 @@ static const char *parse_attribute(struct hm_bytes key, struct hm_bytes value,
 const char *hm_sticky_cookie_parse(struct hm_bytes tag, struct hm_sticky_cookie *out)
 {
     *out = (struct hm_sticky_cookie){.path = hm_bytes_of_text("/"), .same_site = "Lax"};
-    const char *error = hm_text_is(take_until(&tag, '='), HM_STICKY_TAG) ? NULL
-                                                                         : "expected " HM_STICKY_TAG
-                                                                           "=COOKIE";
+    const char *error = hm_text_is(handle_until(&tag, '='), HM_STICKY_TAG)
+                            ? NULL
+                            : "expected " HM_STICKY_TAG "=COOKIE";
     for (bool is_first = true; tag.data && !error; is_first = false) {
-        struct hm_bytes value = take_until(&tag, ',');
-        struct hm_bytes key = take_until(&value, '=');
+        struct hm_bytes value = handle_until(&tag, ',');
+        struct hm_bytes key = handle_until(&value, '=');
         if (value.data || !is_first) {
             error = parse_attribute(key, value, out);
         } else if (key.size && key.size <= HM_NAME_MAX && has_only(key, "-_")) {
@@ -89,9 +89,9 @@ static const char *find_prefix_error(struct hm_bytes prefix)
         HM_FIND(prefix.data, prefix.size, byte, strchr(" %?#*", *byte))) {
         return "the prefix is a literal path, and cannot contain spaces or the characters %?#*";
     }
-    (void)take_until(&prefix, '/');
+    (void)handle_until(&prefix, '/');
     while (prefix.data) {
-        struct hm_bytes segment = take_until(&prefix, '/');
+        struct hm_bytes segment = handle_until(&prefix, '/');
         if (segment.size == 0 || hm_text_is(segment, ".") || hm_text_is(segment, "..")) {
             return "the prefix cannot contain '//', or the segments '.' and '..'";
         }
@@ -181,14 +181,14 @@ static int compare_settings(const void *a, const void *b)
 
 static void merge_tag(struct hm_site_settings *settings, const struct hm_site_setting *setting)
 {
-    struct hm_site_setting *rival = find_setting(settings, setting->tag);
-    if (!rival && settings->count == HM_SITE_SETTINGS_MAX) {
-        rival = &settings->items[settings->count - 1];
+    struct hm_site_setting *conflicting_cluster = find_setting(settings, setting->tag);
+    if (!conflicting_cluster && settings->count == HM_SITE_SETTINGS_MAX) {
+        conflicting_cluster = &settings->items[settings->count - 1];
     }
-    if (!rival) {
+    if (!conflicting_cluster) {
         HM_APPEND(settings->items, settings->count) = *setting;
-    } else if (compare_settings(setting, rival) < 0) {
-        *rival = *setting;
+    } else if (compare_settings(setting, conflicting_cluster) < 0) {
+        *conflicting_cluster = *setting;
     } else {
         return;
     }

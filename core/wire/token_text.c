@@ -22,7 +22,7 @@ _Static_assert(HM_TOKEN_PUBLIC_BYTES == crypto_sign_PUBLICKEYBYTES, "");
 
 /* CRC-14 with the GSM polynomial (3GPP TS 45.003). It detects every burst error of up to 14
  * bits, which includes one wrong character and two adjacent characters that were swapped. */
-static uint16_t checksum(const uint8_t data[DATA_BYTES])
+static uint16_t compute_checksum(const uint8_t data[DATA_BYTES])
 {
     const unsigned polynomial = 0x202d;
     unsigned sum = 0;
@@ -66,7 +66,7 @@ static enum hm_status explain_character(uint8_t c, size_t at, struct hm_buf *err
     return HM_BAD_BYTES;
 }
 
-static struct hm_bytes trim(struct hm_bytes text)
+static struct hm_bytes trim_whitespace(struct hm_bytes text)
 {
     while (text.size > 0 && text.data[0] <= ' ') {
         text.data++;
@@ -105,7 +105,7 @@ static enum hm_status read_code(struct hm_bytes code, struct hm_token *out, stru
                       "invalid join token: found %zu characters after " PREFIX
                       " instead of %u; copy the token again",
                       code.size, CODE_CHARS);
-    } else if (checksum(bytes) != sum) {
+    } else if (compute_checksum(bytes) != sum) {
         hm_buf_append_text(error, "invalid join token: checksum mismatch; check for typing errors");
     } else {
         memcpy(out->key_hash, bytes, HM_TOKEN_HASH_BYTES);
@@ -119,7 +119,7 @@ static enum hm_status read_code(struct hm_bytes code, struct hm_token *out, stru
 enum hm_status hm_token_parse(struct hm_bytes text, struct hm_token *out,
                               struct hm_bytes *addresses, struct hm_buf *error)
 {
-    text = trim(text);
+    text = trim_whitespace(text);
     const uint8_t *at = text.size > 0 ? memchr(text.data, '@', text.size) : NULL;
     struct hm_bytes code = {text.data, at ? (size_t)(at - text.data) : text.size};
     if (!has_prefix(code)) {
@@ -144,7 +144,8 @@ enum hm_status hm_token_parse(struct hm_bytes text, struct hm_token *out,
     }
     enum hm_status status = read_code(code, out, error);
     if (status == HM_OK) {
-        *addresses = at ? trim((struct hm_bytes){at + 1, (size_t)(text.data + text.size - at) - 1})
+        *addresses = at ? trim_whitespace(
+                              (struct hm_bytes){at + 1, (size_t)(text.data + text.size - at) - 1})
                         : (struct hm_bytes){0};
     }
     return status;
@@ -156,7 +157,7 @@ void hm_token_format(const struct hm_token *token, char text[HM_TOKEN_TEXT_BYTES
     uint8_t bytes[CODE_BYTES];
     memcpy(bytes, token->key_hash, HM_TOKEN_HASH_BYTES);
     memcpy(bytes + HM_TOKEN_HASH_BYTES, token->seed, HM_TOKEN_SEED_BYTES);
-    uint16_t sum = checksum(bytes);
+    uint16_t sum = compute_checksum(bytes);
     bytes[DATA_BYTES] = (uint8_t)(sum >> 6);
     bytes[DATA_BYTES + 1] = (uint8_t)(sum << 2);
     memcpy(text, PREFIX, PREFIX_CHARS);

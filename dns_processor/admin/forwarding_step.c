@@ -12,7 +12,7 @@
 
 /* ---- servers that can be configured ---- */
 
-static int restart(const struct hm_resolver_way *way, const struct hm_setup_file *file)
+static int restart_resolver(const struct hm_resolver_way *way, const struct hm_setup_file *file)
 {
     HM_LOCAL(hm_buf, error);
     struct hm_buf again = {0};
@@ -39,7 +39,7 @@ static int configure_resolver(struct hm_setup_steps *steps, enum hm_resolver_kin
         if (!plan->systemd) {
             printf("  restart %s to load that file\n", way->name);
         } else {
-            code = restart(way, &file);
+            code = restart_resolver(way, &file);
         }
     }
     if (code == EXIT_OK && plan->systemd && !hm_setup_await_dns(plan, server, READY_MS)) {

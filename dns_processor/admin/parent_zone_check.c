@@ -74,7 +74,7 @@ static enum answer query_parent(const struct hm_addr *server, const char *zone,
         if (record.is_answer && record.type == HM_DNS_TYPE_DS &&
             record.data.size > DS_FIXED_BYTES) {
             add_record(parent, wanted, before, zone, record.data);
-        } else if (!record.is_answer && record.type == HM_DNS_TYPE_SOA && record.has_asked_name) {
+        } else if (!record.is_answer && record.type == HM_DNS_TYPE_SOA && record.has_queried_name) {
             answer = OWN_ANSWER;
         }
     }
@@ -136,7 +136,7 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
     }
     enum answer answer = hm_addr_is_none(&resolver.server) ? NO_ANSWER : ANSWERED;
     bool is_signed = false;
-    HM_EACH(doctor->status.facts, doctor->status.facts_count, field) {
+    HM_EACH(doctor->status.details, doctor->status.details_count, field) {
         if (!hm_bytes_begin(field->key, head)) {
             continue;
         }

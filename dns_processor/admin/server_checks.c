@@ -157,7 +157,7 @@ void hm_check_resolver(struct hm_doctor *doctor)
 void hm_check_signatures(struct hm_doctor *doctor)
 {
     struct hm_bytes head = hm_bytes_of_text("dns.signatures.");
-    HM_EACH(doctor->status.facts, doctor->status.facts_count, field) {
+    HM_EACH(doctor->status.details, doctor->status.details_count, field) {
         if (!hm_bytes_begin(field->key, head)) {
             continue;
         }
@@ -237,7 +237,7 @@ void hm_check_zones(struct hm_doctor *doctor)
     /* A node starts with the committed settings, even if its file was changed before the start. */
     static const char way_out[] = "`hivemind dns commit ";
     const struct hm_pair *differs =
-        HM_FIND(doctor->status.facts, doctor->status.facts_count, field,
+        HM_FIND(doctor->status.details, doctor->status.details_count, field,
                 memmem(field->value.data, field->value.size, way_out, sizeof way_out - 1));
     if (differs) {
         hm_doctor_note(doctor, "%.*s: %.*s", HM_TEXT(differs->key), HM_TEXT(differs->value));

@@ -66,7 +66,7 @@ void hm_dns_thread_leave(void)
 
 /* --- Readers ---------------------------------------------------------------------------------- */
 
-static struct hm_dns_node *lookup(const struct hm_dns_map *map, struct hm_bytes name)
+static struct hm_dns_node *find_node(const struct hm_dns_map *map, struct hm_bytes name)
 {
     return hm_dns_name_table_find(&map->names, name);
 }
@@ -87,7 +87,8 @@ void hm_dns_map_prefetch(const struct hm_dns_map *map, const struct hm_bytes *pa
 /* Returns true if the node is the target of one of its zone's apex NS records. */
 static bool names_server(const struct hm_dns_node *node)
 {
-    const struct hm_dns_node *apex = lookup(node->zone->map, hm_dns_name_bytes(&node->zone->name));
+    const struct hm_dns_node *apex =
+        find_node(node->zone->map, hm_dns_name_bytes(&node->zone->name));
     const struct hm_dns_rrset *ns = hm_dns_node_find_set(apex, HM_DNS_NS);
     bool found = false;
     for (uint32_t i = 0; ns && i < ns->count && !found; i++) {
@@ -108,7 +109,7 @@ static const struct hm_dns_node *find_hiding(const struct hm_dns_node *node)
     struct hm_bytes at = hm_dns_node_name(node);
     while (at.size > node->zone->name.size) {
         at = hm_dns_name_parent(at);
-        const struct hm_dns_node *above = lookup(node->zone->map, at);
+        const struct hm_dns_node *above = find_node(node->zone->map, at);
         highest = hm_dns_node_find_set(above, HM_DNS_DNAME) ? above : highest;
     }
     return highest != node && names_server(node) ? node : highest;
@@ -127,7 +128,7 @@ static bool hides_some(const struct hm_dns_zone *zone)
 
 const struct hm_dns_node *hm_dns_map_at(const struct hm_dns_map *map, struct hm_bytes name)
 {
-    const struct hm_dns_node *node = lookup(map, name);
+    const struct hm_dns_node *node = find_node(map, name);
     return node && hides_some(node->zone) ? find_unhidden(node) : node;
 }
 
@@ -139,7 +140,7 @@ const struct hm_dns_node *hm_dns_map_encloser(const struct hm_dns_map *map,
     for (unsigned i = first; i <= query->label_count; i++) {
         size_t at = i < query->label_count ? query->label_at[i] : query->name.size - 1U;
         const struct hm_dns_node *node =
-            lookup(map, (struct hm_bytes){query->name.wire + at, query->name.size - at});
+            find_node(map, (struct hm_bytes){query->name.wire + at, query->name.size - at});
         if (node) {
             return hides_some(node->zone) ? find_hiding(node) : node;
         }
@@ -154,7 +155,7 @@ static struct hm_dns_node *find_wildcard(const struct hm_dns_map *map, struct hm
         return NULL;
     }
     memcpy(name + 2, above.data, above.size);
-    return lookup(map, (struct hm_bytes){name, above.size + 2});
+    return find_node(map, (struct hm_bytes){name, above.size + 2});
 }
 
 const struct hm_dns_node *hm_dns_map_wildcard(const struct hm_dns_map *map,
@@ -258,7 +259,7 @@ static size_t set_table_bytes(const struct hm_dns_set *set)
            (set->extra.size ? places * sizeof(uint32_t) : 0);
 }
 
-static const uint32_t *copy_places(uint8_t **at, const struct hm_buf *ends)
+static const uint32_t *copy_slots(uint8_t **at, const struct hm_buf *ends)
 {
     uint32_t *places = (uint32_t *)(void *)*at;
     places[0] = 0;
@@ -296,8 +297,8 @@ static struct hm_dns_node *node_new(struct hm_dns_zone *zone, struct hm_bytes na
     for (size_t i = 0; i < count; i++) {
         struct hm_dns_rrset *to = &node->sets[i];
         to->record_size = (uint16_t)common_record_size(&sets[i]);
-        to->record_at = to->record_size ? NULL : copy_places(&at, &sets[i].record_ends);
-        to->extra_at = sets[i].extra.size ? copy_places(&at, &sets[i].extra_ends) : NULL;
+        to->record_at = to->record_size ? NULL : copy_slots(&at, &sets[i].record_ends);
+        to->extra_at = sets[i].extra.size ? copy_slots(&at, &sets[i].extra_ends) : NULL;
     }
     node->name = copy_bytes(&at, name.data, name.size);
     for (size_t i = 0; i < count; i++) {
@@ -364,7 +365,7 @@ static void count_node(struct hm_dns_zone *zone, const struct hm_dns_node *node,
 }
 
 /* Replaces `old` by `node`, or adds it if `old` is NULL. */
-static void publish(struct hm_dns_map *map, struct hm_dns_node *node, struct hm_dns_node *old)
+static void publish_node(struct hm_dns_map *map, struct hm_dns_node *node, struct hm_dns_node *old)
 {
     struct hm_bytes name = hm_dns_node_name(node);
     check_writer(map);
@@ -378,7 +379,7 @@ static void publish(struct hm_dns_map *map, struct hm_dns_node *node, struct hm_
     }
 }
 
-static void retire(struct hm_dns_map *map, struct hm_dns_node *node)
+static void retire_node(struct hm_dns_map *map, struct hm_dns_node *node)
 {
     check_writer(map);
     hm_dns_name_table_remove(&map->names, node);
@@ -403,7 +404,7 @@ static void mark_wildcard(const struct hm_dns_map *map, struct hm_bytes name)
     if (name.size < 3 || name.data[0] != 1 || name.data[1] != '*') {
         return;
     }
-    struct hm_dns_node *above = lookup(map, hm_dns_name_parent(name));
+    struct hm_dns_node *above = find_node(map, hm_dns_name_parent(name));
     if (above) {
         bool leads_on = find_wildcard(map, hm_dns_node_name(above)) ||
                         hm_dns_node_find_set(above, HM_DNS_CNAME) ||
@@ -420,11 +421,11 @@ static void link_above(struct hm_dns_map *map, struct hm_dns_zone *zone, struct 
         return;
     }
     struct hm_bytes above = hm_dns_name_parent(name);
-    struct hm_dns_node *node = lookup(map, above);
+    struct hm_dns_node *node = find_node(map, above);
     if (!node) {
         link_above(map, zone, above);
         node = node_new(zone, above, NULL, 0);
-        publish(map, node, NULL);
+        publish_node(map, node, NULL);
         mark_wildcard(map, above);
     }
     node->children++;
@@ -436,13 +437,13 @@ static void unlink_above(struct hm_dns_map *map, struct hm_dns_zone *zone, struc
     memcpy(buffer, name.data, name.size);
     for (struct hm_bytes at = {buffer, name.size}; at.size > zone->name.size;) {
         at = hm_dns_name_parent(at);
-        struct hm_dns_node *node = lookup(map, at);
+        struct hm_dns_node *node = find_node(map, at);
         HM_ASSERT(node && node->children > 0);
         node->children--;
         if (node->children > 0 || node->named) {
             return;
         }
-        retire(map, node);
+        retire_node(map, node);
         mark_wildcard(map, at);
     }
 }
@@ -454,14 +455,14 @@ enum hm_status hm_dns_map_put(struct hm_dns_map *map, struct hm_dns_zone *zone,
     if (hm_dns_map_zone_of(map, name) != zone) {
         return HM_BAD_ARGUMENT;
     }
-    struct hm_dns_node *old = lookup(map, hm_dns_name_bytes(name));
+    struct hm_dns_node *old = find_node(map, hm_dns_name_bytes(name));
     if (!old) {
         count_labels(map, hm_dns_name_bytes(name));
         link_above(map, zone, hm_dns_name_bytes(name));
     }
     struct hm_dns_node *node = node_new(zone, hm_dns_name_bytes(name), sets, count);
     node->named = true;
-    publish(map, node, old);
+    publish_node(map, node, old);
     mark_wildcard(map, hm_dns_name_bytes(name));
     return HM_OK;
 }
@@ -469,17 +470,17 @@ enum hm_status hm_dns_map_put(struct hm_dns_map *map, struct hm_dns_zone *zone,
 void hm_dns_map_remove(struct hm_dns_map *map, struct hm_dns_zone *zone,
                        const struct hm_dns_name *name)
 {
-    struct hm_dns_node *old = lookup(map, hm_dns_name_bytes(name));
+    struct hm_dns_node *old = find_node(map, hm_dns_name_bytes(name));
     if (!old || old->zone != zone || !old->named) {
         return;
     }
     if (old->children > 0 || hm_dns_name_equal(name, &zone->name)) {
         struct hm_dns_node *empty = node_new(zone, hm_dns_name_bytes(name), NULL, 0);
         empty->named = hm_dns_name_equal(name, &zone->name);
-        publish(map, empty, old);
+        publish_node(map, empty, old);
         return;
     }
-    retire(map, old);
+    retire_node(map, old);
     mark_wildcard(map, hm_dns_name_bytes(name));
     unlink_above(map, zone, hm_dns_name_bytes(name));
 }
@@ -504,7 +505,7 @@ struct hm_dns_zone *hm_dns_map_zone_of(const struct hm_dns_map *map, const struc
     return zone;
 }
 
-size_t hm_dns_zone_place(const struct hm_dns_zone *zone)
+size_t hm_dns_zone_index(const struct hm_dns_zone *zone)
 {
     return zone->place;
 }

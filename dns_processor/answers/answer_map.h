@@ -239,7 +239,7 @@ struct hm_dns_zone *hm_dns_map_zone_of(const struct hm_dns_map *map,
                                        const struct hm_dns_name *name);
 
 /* Returns the zone's index in the map. Zones are indexed in the order they were added. */
-size_t hm_dns_zone_place(const struct hm_dns_zone *zone);
+size_t hm_dns_zone_index(const struct hm_dns_zone *zone);
 
 /* Returns the number of names, including empty non-terminals. */
 size_t hm_dns_map_name_count(const struct hm_dns_map *map);

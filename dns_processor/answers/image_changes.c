@@ -26,8 +26,8 @@ static int compare_choices(const void *left, const void *right)
 }
 
 /* Moves the records that are chosen to the beginning of `rdata`, and returns their number. */
-static uint32_t choose(const struct hm_dns_name *name, const struct hm_dns_set *set,
-                       struct hm_bytes *rdata)
+static uint32_t choose_records(const struct hm_dns_name *name, const struct hm_dns_set *set,
+                               struct hm_bytes *rdata)
 {
     uint32_t wanted = set->max ? hm_min(set->max, set->count) : set->count;
     if (wanted == set->count && set->wire.size <= SET_BYTES_MAX) {
@@ -65,7 +65,7 @@ static struct hm_dns_image_set copy_set(struct hm_arena *arena, const struct hm_
         size_t start = (i ? ends[i - 1] : 0) + HM_DNS_RR_HEAD;
         rdata[i] = (struct hm_bytes){wire + start, ends[i] - start};
     }
-    uint32_t taken = limited ? choose(name, set, rdata) : set->count;
+    uint32_t taken = limited ? choose_records(name, set, rdata) : set->count;
     return (struct hm_dns_image_set){set->type, set->ttl,
                                      (uint32_t)hm_bytes_sort_unique(rdata, taken), rdata};
 }

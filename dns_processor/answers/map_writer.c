@@ -12,10 +12,10 @@
 #include <string.h>
 #include <time.h>
 
-#define WAITING_MAX 8192u  /* queued jobs at which backpressure starts */
-#define PATIENCE_MS 10u    /* far longer than most changes take */
-#define BATCH_KEPT  64u    /* larger batches are freed after use */
-#define NAME_SEED   0x7772 /* any constant, because hash collisions are no risk here */
+#define WAITING_MAX        8192u  /* queued jobs at which backpressure starts */
+#define EXTRA_WAIT_MS      10u    /* far longer than most changes take */
+#define BATCH_RETAINED_MAX 64u    /* larger batches are freed after use */
+#define NAME_SEED          0x7772 /* any constant, because hash collisions are no risk here */
 
 struct order {
     struct hm_dns_put put;
@@ -38,7 +38,7 @@ struct hm_dns_writer {
     struct hm_dnssec_served served; /* used only by the writer thread */
     bool threaded;
     pthread_t thread;
-    void (*tell_done)(void *context);
+    void (*notify_done)(void *context);
     void *context;
     uint64_t waited_for;  /* last job that the submitting thread waited for */
     pthread_mutex_t lock; /* protects the fields below */
@@ -47,7 +47,7 @@ struct hm_dns_writer {
     struct batch waiting;
     uint64_t last;   /* sequence number of the last job */
     uint64_t done;   /* done <= last */
-    uint64_t wanted; /* call `tell_done` after this job; 0: no call */
+    uint64_t wanted; /* call `notify_done` after this job; 0: no call */
     bool ending;
 };
 
@@ -109,7 +109,7 @@ static void free_batch(struct batch *batch)
 /* Empties a batch after it was written. */
 static void clear_batch(struct batch *batch)
 {
-    if (batch->count > BATCH_KEPT) {
+    if (batch->count > BATCH_RETAINED_MAX) {
         free_batch(batch);
     }
     hm_index_clear(&batch->by_name); /* the index has few cells, or none */
@@ -142,7 +142,7 @@ static void *run_writer(void *argument)
         pthread_cond_broadcast(&writer->written);
         if (writer->wanted && writer->wanted <= last) {
             writer->wanted = 0;
-            writer->tell_done(writer->context);
+            writer->notify_done(writer->context);
         }
     }
     pthread_mutex_unlock(&writer->lock);
@@ -168,7 +168,7 @@ struct hm_dns_writer *hm_dns_writer_new(void)
 
 void hm_dns_writer_start(struct hm_dns_writer *writer, void (*done)(void *context), void *context)
 {
-    writer->tell_done = done;
+    writer->notify_done = done;
     writer->context = context;
     writer->threaded = hm_thread_start(&writer->thread, "dns-writer", run_writer, writer) == 0;
 }
@@ -317,7 +317,7 @@ void hm_dns_writer_free_map(struct hm_dns_writer *writer, struct hm_dns_map *map
     hm_dns_writer_run(writer, do_signing_order, order);
 }
 
-/* Requests a `tell_done` call when job `order` completes. The caller holds the lock. */
+/* Requests a `notify_done` call when job `order` completes. The caller holds the lock. */
 static void want_order(struct hm_dns_writer *writer, uint64_t order)
 {
     if (writer->wanted == 0 || writer->wanted > order) {
@@ -369,7 +369,7 @@ bool hm_dns_writer_wait(struct hm_dns_writer *writer, uint64_t order, uint32_t m
 
 bool hm_dns_writer_is_done(struct hm_dns_writer *writer)
 {
-    uint32_t patience_ms = hm_dns_writer_wait(writer, writer->waited_for, 0) ? PATIENCE_MS : 0;
+    uint32_t patience_ms = hm_dns_writer_wait(writer, writer->waited_for, 0) ? EXTRA_WAIT_MS : 0;
     writer->waited_for = patience_ms ? writer->last : writer->waited_for;
     return hm_dns_writer_wait(writer, writer->last, patience_ms);
 }

@@ -15,7 +15,7 @@
  * tombstone. */
 #define SLOT_EMPTY   0
 #define SLOT_REMOVED 1
-#define SLOT_TAKEN   (UINT64_C(1) << 63) /* set in all real hashes */
+#define SLOT_USED    (UINT64_C(1) << 63) /* set in all real hashes */
 
 struct slot {
     uint64_t hash; /* written after `node`, so that readers never see the hash without the node */
@@ -50,7 +50,7 @@ uint64_t hm_dns_name_hash(struct hm_bytes name)
     /* The last 8 bytes, some of which may be hashed twice; or the whole name if it is shorter. */
     size_t last = hm_min(name.size, 8);
     memcpy(&word, name.data + name.size - last, last);
-    return mix_word(mix_word(hash, word), 0) | SLOT_TAKEN;
+    return mix_word(mix_word(hash, word), 0) | SLOT_USED;
 }
 
 static struct hm_dns_slots *slots_new(size_t count)
@@ -111,7 +111,7 @@ static void fill_slot(struct hm_dns_slots *slots, size_t place, uint64_t hash,
 }
 
 /* Rehashes into a new array with a load factor of at most 1/4. */
-static void rebuild(struct hm_dns_name_table *table)
+static void rehash_table(struct hm_dns_name_table *table)
 {
     struct hm_dns_slots *old = table->slots;
     size_t size = SLOTS_MIN;
@@ -120,7 +120,7 @@ static void rebuild(struct hm_dns_name_table *table)
     }
     struct hm_dns_slots *slots = slots_new(size);
     for (size_t i = 0; i <= old->mask; i++) {
-        if (old->at[i].hash & SLOT_TAKEN) {
+        if (old->at[i].hash & SLOT_USED) {
             size_t place = old->at[i].hash & slots->mask;
             while (slots->at[place].hash != SLOT_EMPTY) {
                 place = (place + 1) & slots->mask;
@@ -165,7 +165,7 @@ struct hm_dns_node *hm_dns_name_table_put(struct hm_dns_name_table *table, struc
     if (!old) {
         set_count(table, table->count + 1);
         if (2 * ++table->used > table->slots->mask) {
-            rebuild(table);
+            rehash_table(table);
         }
     }
     return old;
@@ -185,7 +185,7 @@ struct hm_dns_node *hm_dns_name_table_next(const struct hm_dns_name_table *table
 {
     while (*at <= table->slots->mask) {
         const struct slot *slot = &table->slots->at[(*at)++];
-        if (slot->hash & SLOT_TAKEN) {
+        if (slot->hash & SLOT_USED) {
             return slot->node;
         }
     }

@@ -8,14 +8,14 @@
 
 #include <string.h>
 
-#define SETS_MAX (7 /* NS, DS, A, AAAA, TXT, SRV, PTR */ + HM_DNS_OWN_TYPES_MAX)
+#define SETS_MAX (7 /* NS, DS, A, AAAA, TXT, SRV, PTR */ + HM_DNS_STATIC_TYPES_MAX)
 
 /* Returns the configured zone that contains a name, or NULL. */
 static struct hm_dns_forward *forward_of(const struct hm_dns_build *build,
                                          const struct hm_dns_name *name)
 {
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
-    return zone ? build->founded[hm_dns_zone_place(zone)].forward : NULL;
+    return zone ? build->founded[hm_dns_zone_index(zone)].forward : NULL;
 }
 
 /* Returns true for a name at or below _tcp.ZONE or _udp.ZONE. */
@@ -52,7 +52,7 @@ const struct hm_dns_shown_tags *hm_dns_build_shown(const struct hm_dns_build *bu
     static const struct hm_dns_shown_tags all;
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
     struct hm_dns_zone_binding founded =
-        zone ? build->founded[hm_dns_zone_place(zone)] : (struct hm_dns_zone_binding){0};
+        zone ? build->founded[hm_dns_zone_index(zone)] : (struct hm_dns_zone_binding){0};
     return founded.forward   ? &founded.forward->config.shown
            : founded.reverse ? &build->forward[founded.reverse->owner].config.shown
                              : &all;
@@ -102,8 +102,8 @@ static bool gather_glue(struct hm_dns_build *build, const struct hm_dns_forward 
 }
 
 /* Collects the instances of a service that the zone publishes. Returns false if there are none. */
-static bool see_service(struct hm_dns_build *build, const struct hm_dns_forward *forward,
-                        const struct hm_name *name)
+static bool collect_service(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                            const struct hm_name *name)
 {
     build->service = *name;
     return build->view.service(build->view.context, name, &build->targets) &&
@@ -142,8 +142,9 @@ static struct hm_name shown_host(const struct hm_dns_build *build,
 /* Collects the address of a synthetic host (HM_DNS_ADDRESS_HOST) if the zone publishes an
  * instance at that address. Uses the `labels` index, because a service can have thousands of
  * such instances. */
-static bool see_own_address(struct hm_dns_build *build, const struct hm_dns_forward *forward,
-                            const struct hm_name *name)
+static bool collect_synthetic_address(struct hm_dns_build *build,
+                                      const struct hm_dns_forward *forward,
+                                      const struct hm_name *name)
 {
     struct hm_bytes service;
     struct hm_addr addr;
@@ -161,12 +162,12 @@ static bool see_own_address(struct hm_dns_build *build, const struct hm_dns_forw
 
 /* Collects a host if the zone publishes it. A zone with a tag filter omits the TXT record, which
  * would reveal all of the host's tags, including internal tags. */
-static bool see_host(struct hm_dns_build *build, const struct hm_dns_forward *forward,
-                     const struct hm_name *name)
+static bool collect_host(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                         const struct hm_name *name)
 {
     /* Check synthetic hosts first: a host could join under such a name to hijack the service's
      * traffic. */
-    bool seen = see_own_address(build, forward, name) ||
+    bool seen = collect_synthetic_address(build, forward, name) ||
                 (hm_dns_shows_host(build, forward, name) &&
                  build->view.host(build->view.context, name, &build->targets));
     if (forward->config.shown.limited) {
@@ -177,8 +178,8 @@ static bool see_host(struct hm_dns_build *build, const struct hm_dns_forward *fo
 
 /* Collects a virtual host if the zone publishes an instance of its service. The same condition
  * applies if the virtual host resolves to nginx. */
-static bool see_vhost(struct hm_dns_build *build, const struct hm_dns_forward *forward,
-                      const char *name, const struct hm_name *service)
+static bool collect_vhost(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                          const char *name, const struct hm_name *service)
 {
     struct hm_dns_targets *targets = &build->targets;
     struct hm_name owner = service ? *service : (struct hm_name){0};
@@ -208,14 +209,14 @@ static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     hm_dns_name_format(name, text);
-    if (service && see_vhost(build, forward, text, service)) {
+    if (service && collect_vhost(build, forward, text, service)) {
         return HM_DNS_HOLDER_VHOST;
     }
     if (service && !hm_name_is_special(hm_name_bytes(service)) &&
-        see_service(build, forward, service)) {
+        collect_service(build, forward, service)) {
         return HM_DNS_HOLDER_SERVICE;
     }
-    return see_vhost(build, forward, text, NULL) ? HM_DNS_HOLDER_VHOST : HM_DNS_HOLDER_NONE;
+    return collect_vhost(build, forward, text, NULL) ? HM_DNS_HOLDER_VHOST : HM_DNS_HOLDER_NONE;
 }
 
 /* Collects the records of a name, except NS, from the first source that has the name: host,
@@ -232,7 +233,7 @@ static enum hm_dns_holder gather_name(struct hm_dns_build *build,
     bool from_cluster = forward->config.sources != HM_DNS_SOURCES_RECORDS;
     if (from_cluster && is_label && depth == 2 &&
         hm_dns_name_labels_before(name, &forward->reserved->hosts) == 1 &&
-        see_host(build, forward, &label)) {
+        collect_host(build, forward, &label)) {
         return HM_DNS_HOLDER_HOST;
     }
     if (gather_glue(build, forward, name)) {
@@ -254,8 +255,8 @@ static void put_or_remove(struct hm_dns_build *build, struct hm_dns_zone *zone,
                           size_t count, bool exists)
 {
     build->composed++;
-    if (build->take) {
-        build->take(build->taker, zone, name, sets, count);
+    if (build->deliver) {
+        build->deliver(build->taker, zone, name, sets, count);
     } else {
         hm_dns_writer_put(build->writer, &(struct hm_dns_put){build->map, zone, *name, exists},
                           sets, count);
@@ -264,13 +265,14 @@ static void put_or_remove(struct hm_dns_build *build, struct hm_dns_zone *zone,
 
 /* --- Static records --- */
 
-static bool see_own(struct hm_dns_build *build, const struct hm_dns_name *zone,
-                    const struct hm_dns_name *name, struct hm_arena *arena, struct hm_dns_own *own)
+static bool collect_static(struct hm_dns_build *build, const struct hm_dns_name *zone,
+                           const struct hm_dns_name *name, struct hm_arena *arena,
+                           struct hm_dns_static *own)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     char within[HM_DNS_NAME_TEXT_BYTES];
     return build->view.own && build->view.own(build->view.context, hm_dns_name_format(zone, text),
-                                              hm_dns_own_name(name, zone, within), arena, own);
+                                              hm_dns_static_name(name, zone, within), arena, own);
 }
 
 static bool is_address(uint16_t type)
@@ -283,10 +285,10 @@ static bool has_type(const struct hm_dns_set *sets, size_t count, uint16_t type)
     return HM_FIND(sets, count, set, set->type == type) != NULL;
 }
 
-static struct hm_dns_set own_set(const struct hm_dns_own_set *own, uint32_t ttl_most)
+static struct hm_dns_set build_static_set(const struct hm_dns_static_set *own, uint32_t ttl_most)
 {
     struct hm_dns_set set = {.type = own->type, .ttl = hm_min(own->ttl, ttl_most)};
-    set.finds_addresses = hm_dns_own_finds_addresses(own->type, &set.target_offset);
+    set.finds_addresses = hm_dns_static_finds_addresses(own->type, &set.target_offset);
     for (uint32_t i = 0; i < own->count; i++) {
         hm_dns_set_add(&set, own->rdata[i], true, (struct hm_bytes){0});
     }
@@ -301,23 +303,23 @@ static void drop_sets(struct hm_dns_set *sets, size_t count)
     }
 }
 
-/* Adds a static RRset. It replaces a generated RRset of the same type only if `own_first` is
+/* Adds a static RRset. It replaces a generated RRset of the same type only if `static_first` is
  * set. Returns the new number of sets. */
-static size_t add_own(const struct hm_dns_own_set *own, uint32_t ttl_most, bool own_first,
-                      struct hm_dns_set *sets, size_t count)
+static size_t add_static(const struct hm_dns_static_set *own, uint32_t ttl_most, bool static_first,
+                         struct hm_dns_set *sets, size_t count)
 {
     struct hm_dns_set *same = HM_FIND(sets, count, set, set->type == own->type);
-    if (!same || own_first) {
+    if (!same || static_first) {
         struct hm_dns_set *to = same ? same : &sets[count];
         hm_dns_set_fini(to);
-        *to = own_set(own, ttl_most);
+        *to = build_static_set(own, ttl_most);
     }
     return same ? count : count + 1;
 }
 
 /* Adds static NS records to the zone's generated NS RRset. Returns false if there is no
  * generated NS RRset. */
-static bool add_servers(const struct hm_dns_own_set *own, const struct hm_dns_forward *forward,
+static bool add_servers(const struct hm_dns_static_set *own, const struct hm_dns_forward *forward,
                         struct hm_dns_set *sets, size_t count)
 {
     struct hm_dns_set *servers = HM_FIND(sets, count, set, set->type == HM_DNS_NS);
@@ -352,20 +354,20 @@ static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
 static const struct hm_dns_forward *owner_of(const struct hm_dns_build *build,
                                              const struct hm_dns_zone *zone)
 {
-    const struct hm_dns_zone_binding *founded = &build->founded[hm_dns_zone_place(zone)];
+    const struct hm_dns_zone_binding *founded = &build->founded[hm_dns_zone_index(zone)];
     return founded->forward ? founded->forward : &build->forward[founded->reverse->owner];
 }
 
 /* Finds the static records that the parent of `zone` has at `name`, which is at or below the
  * apex of `zone`. */
-static bool see_above(struct hm_dns_build *build, const struct hm_dns_zone *zone,
-                      const struct hm_dns_name *name, struct hm_arena *arena,
-                      struct hm_dns_own *own)
+static bool collect_parent_records(struct hm_dns_build *build, const struct hm_dns_zone *zone,
+                                   const struct hm_dns_name *name, struct hm_arena *arena,
+                                   struct hm_dns_static *own)
 {
-    const struct hm_dns_zone *above = build->founded[hm_dns_zone_place(zone)].above;
-    *own = (struct hm_dns_own){0};
+    const struct hm_dns_zone *above = build->founded[hm_dns_zone_index(zone)].above;
+    *own = (struct hm_dns_static){0};
     return above && owner_of(build, above)->config.sources != HM_DNS_SOURCES_CLUSTER &&
-           see_own(build, hm_dns_zone_name(above), name, arena, own);
+           collect_static(build, hm_dns_zone_name(above), name, arena, own);
 }
 
 /* Builds the DS RRset of a zone from its key, or else from static records in the parent zone.
@@ -375,8 +377,8 @@ static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zo
 {
     const struct hm_dns_zone_config *config = &owner_of(build, zone)->config;
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_own own;
-    if (config->key.size && build->founded[hm_dns_zone_place(zone)].above) {
+    struct hm_dns_static own;
+    if (config->key.size && build->founded[hm_dns_zone_index(zone)].above) {
         struct hm_dnssec_key key;
         uint8_t ds[HM_DNSSEC_DS_BYTES];
         hm_dnssec_key_show(config->key.data[HM_DNSSEC_PUBLIC_AT - 1],
@@ -386,12 +388,12 @@ static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zo
         hm_dns_set_add(set, (struct hm_bytes){ds, sizeof ds}, true, (struct hm_bytes){0});
         return 1;
     }
-    const struct hm_dns_own_set *found =
-        see_above(build, zone, hm_dns_zone_name(zone), &arena, &own)
-            ? hm_dns_own_find(&own, HM_DNS_DS)
+    const struct hm_dns_static_set *found =
+        collect_parent_records(build, zone, hm_dns_zone_name(zone), &arena, &own)
+            ? hm_dns_static_find(&own, HM_DNS_DS)
             : NULL;
     if (found) {
-        *set = own_set(found, config->ttl_most);
+        *set = build_static_set(found, config->ttl_most);
     }
     return found != NULL;
 }
@@ -406,12 +408,13 @@ static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *z
     const struct hm_dns_name *apex = hm_dns_zone_name(zone);
     bool is_apex = hm_dns_name_equal(name, apex);
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_own own;
+    struct hm_dns_static own;
     size_t count = 0;
-    bool by_hand = forward->nameserver_count == 0 ||
-                   (forward->config.copied && see_above(build, zone, apex, &arena, &own) &&
-                    hm_dns_own_find(&own, HM_DNS_NS));
-    (void)see_above(build, zone, name, &arena, &own);
+    bool by_hand =
+        forward->nameserver_count == 0 ||
+        (forward->config.copied && collect_parent_records(build, zone, apex, &arena, &own) &&
+         hm_dns_static_find(&own, HM_DNS_NS));
+    (void)collect_parent_records(build, zone, name, &arena, &own);
     hm_dns_targets_clear(&build->targets);
     if (!by_hand && gather_glue(build, forward, name)) {
         count = hm_dns_targets_address_sets(&build->targets, &forward->config.settings,
@@ -426,7 +429,7 @@ static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *z
     for (size_t i = 0; i < own.count; i++) {
         uint16_t type = own.sets[i].type;
         if ((is_address(type) || (is_apex && type == HM_DNS_NS)) && !has_type(sets, count, type)) {
-            sets[count++] = own_set(&own.sets[i], forward->config.ttl_most);
+            sets[count++] = build_static_set(&own.sets[i], forward->config.ttl_most);
         }
     }
     return count;
@@ -437,13 +440,13 @@ static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *z
 static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
                         const struct hm_dns_name *name)
 {
-    struct hm_dns_zone *above = build->founded[hm_dns_zone_place(zone)].above;
-    if (above && (build->take || owner_of(build, above)->config.signer)) {
+    struct hm_dns_zone *above = build->founded[hm_dns_zone_index(zone)].above;
+    if (above && (build->deliver || owner_of(build, above)->config.signer)) {
         struct hm_dns_set sets[SETS_MAX] = {{0}};
         size_t count = gather_cut(build, zone, name, sets);
         put_or_remove(build, above, name, sets, count, count > 0);
     }
-    if (hm_dns_zone_is_delegated(zone) && !build->take) {
+    if (hm_dns_zone_is_delegated(zone) && !build->deliver) {
         struct hm_dns_set sets[SETS_MAX] = {{0}};
         size_t count = gather_cut(build, zone, name, sets);
         put_or_remove(build, zone, name, sets, count, count > 0);
@@ -461,48 +464,50 @@ static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
  * Delegations are separate zones (delegations.h). Returns true if the name has static records
  * and
  * they are the only records or override the generated addresses. */
-static bool put_with_own(struct hm_dns_build *build, const struct hm_dns_forward *forward,
-                         struct hm_dns_zone *zone, const struct hm_dns_name *name,
-                         struct hm_dns_set sets[SETS_MAX], size_t count, bool exists)
+static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_forward *forward,
+                              struct hm_dns_zone *zone, const struct hm_dns_name *name,
+                              struct hm_dns_set sets[SETS_MAX], size_t count, bool exists)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_own own;
+    struct hm_dns_static own;
     const struct hm_dns_name *apex = hm_dns_zone_name(zone);
     bool is_apex = hm_dns_name_equal(name, apex);
     bool is_alone = !exists || (is_apex && count == 0);
     enum hm_dns_sources sources =
         zone == forward->zone ? forward->config.sources : HM_DNS_SOURCES_CLUSTER_RECORDS;
-    bool own_first = sources != HM_DNS_SOURCES_CLUSTER_RECORDS;
-    bool seen = sources != HM_DNS_SOURCES_CLUSTER && see_own(build, apex, name, &arena, &own);
-    own_first |= seen && own.has_role_addresses;
+    bool static_first = sources != HM_DNS_SOURCES_CLUSTER_RECORDS;
+    bool seen =
+        sources != HM_DNS_SOURCES_CLUSTER && collect_static(build, apex, name, &arena, &own);
+    static_first |= seen && own.has_role_addresses;
     if (is_apex && forward->nameserver_count > 0) {
         sets[count++] = ns_set(forward);
-        count += build->take ? 0 : gather_ds(build, zone, &sets[count]);
+        count += build->deliver ? 0 : gather_ds(build, zone, &sets[count]);
         exists = true;
     }
     bool is_cname = seen && own.sets[0].type == HM_DNS_CNAME;
-    if (is_cname && (is_apex || (exists && !own_first))) {
+    if (is_cname && (is_apex || (exists && !static_first))) {
         seen = false;
     } else if (is_cname) {
         drop_sets(sets, count);
         count = 0;
     }
-    bool shared = seen && (hm_dns_own_find(&own, HM_DNS_A) || hm_dns_own_find(&own, HM_DNS_AAAA)) &&
+    bool shared = seen &&
+                  (hm_dns_static_find(&own, HM_DNS_A) || hm_dns_static_find(&own, HM_DNS_AAAA)) &&
                   (has_type(sets, count, HM_DNS_A) || has_type(sets, count, HM_DNS_AAAA));
-    if (shared && own_first) {
+    if (shared && static_first) {
         count = drop_addresses(sets, count);
     }
     for (size_t i = 0; seen && i < own.count; i++) {
-        bool gives_way = shared && !own_first && is_address(own.sets[i].type);
+        bool gives_way = shared && !static_first && is_address(own.sets[i].type);
         bool is_ns = own.sets[i].type == HM_DNS_NS;
         bool is_added =
-            is_ns && is_apex && !own_first && add_servers(&own.sets[i], forward, sets, count);
+            is_ns && is_apex && !static_first && add_servers(&own.sets[i], forward, sets, count);
         if ((is_apex || !is_ns) && !gives_way && !is_added) {
-            count = add_own(&own.sets[i], forward->config.ttl_most, own_first, sets, count);
+            count = add_static(&own.sets[i], forward->config.ttl_most, static_first, sets, count);
         }
     }
     put_or_remove(build, zone, name, sets, count, exists || count > 0);
-    return seen && (is_alone || (own_first && (shared || is_cname)));
+    return seen && (is_alone || (static_first && (shared || is_cname)));
 }
 
 /* Keeps only the instances that use UDP, or only the others. Returns false if none is left. */
@@ -531,7 +536,7 @@ static bool gather_reserved_service(struct hm_dns_build *build,
     } else if (depth == 2) {
         build->tag = first;
     }
-    if (depth > 2 || !hm_name_is_service(&service) || !see_service(build, forward, &service)) {
+    if (depth > 2 || !hm_name_is_service(&service) || !collect_service(build, forward, &service)) {
         return false;
     }
     return *srv_alone ? keep_protocol(&build->targets, is_udp)
@@ -565,7 +570,7 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
         exists = gather_reserved_service(build, forward, name, service, &srv_alone);
     } else if (config->sources != HM_DNS_SOURCES_RECORDS && node == 1) {
         struct hm_name host = label_at(name, 0);
-        exists = see_host(build, forward, &host);
+        exists = collect_host(build, forward, &host);
     }
     (void)hm_dns_targets_select(targets, config->settings.none_healthy_nodata);
     if (exists && !srv_alone) {
@@ -577,7 +582,7 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
         count += hm_dns_targets_srv_set(targets, &forward->reserved->hosts, &config->settings,
                                         &sets[count]);
     }
-    bool added = put_with_own(build, forward, forward->zone, name, sets, count, exists);
+    bool added = merge_with_static(build, forward, forward->zone, name, sets, count, exists);
     *holder = added         ? HM_DNS_HOLDER_RECORDS
               : !exists     ? HM_DNS_HOLDER_NONE
               : service > 0 ? HM_DNS_HOLDER_SERVICE
@@ -593,14 +598,15 @@ static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_fo
     struct hm_name label = label_at(name, 0);
     enum hm_dns_sources sources = forward->config.sources;
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_own own;
-    bool is_free =
-        forward->config.host_names && sources != HM_DNS_SOURCES_RECORDS &&
-        hm_dns_name_labels_before(name, &forward->name) == 1 && hm_name_is_label(&label) &&
-        !hm_name_is_special(hm_name_bytes(&label)) && !hm_dns_build_reserves(build, name) &&
-        (sources == HM_DNS_SOURCES_CLUSTER || !see_own(build, &forward->name, name, &arena, &own));
+    struct hm_dns_static own;
+    bool is_free = forward->config.host_names && sources != HM_DNS_SOURCES_RECORDS &&
+                   hm_dns_name_labels_before(name, &forward->name) == 1 &&
+                   hm_name_is_label(&label) && !hm_name_is_special(hm_name_bytes(&label)) &&
+                   !hm_dns_build_reserves(build, name) &&
+                   (sources == HM_DNS_SOURCES_CLUSTER ||
+                    !collect_static(build, &forward->name, name, &arena, &own));
     hm_dns_targets_clear(&build->targets);
-    bool seen = is_free && see_host(build, forward, &label);
+    bool seen = is_free && collect_host(build, forward, &label);
     hm_buf_clear(&build->targets.tags);
     return seen;
 }
@@ -631,7 +637,7 @@ enum hm_dns_holder hm_dns_compose_name(struct hm_dns_build *build, const struct 
     const struct hm_zone_settings *settings = &forward->config.settings;
     count += hm_dns_targets_address_sets(&build->targets, settings, holder, &sets[count]);
     count += hm_dns_targets_txt_set(&build->targets, settings, holder, &sets[count]);
-    bool added = put_with_own(build, forward, forward->zone, name, sets, count, exists);
+    bool added = merge_with_static(build, forward, forward->zone, name, sets, count, exists);
     return added ? HM_DNS_HOLDER_RECORDS : holder;
 }
 
@@ -641,7 +647,7 @@ static const struct hm_dns_reverse *reverse_of(const struct hm_dns_build *build,
                                                const struct hm_dns_name *name)
 {
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
-    return zone ? build->founded[hm_dns_zone_place(zone)].reverse : NULL;
+    return zone ? build->founded[hm_dns_zone_index(zone)].reverse : NULL;
 }
 
 enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
@@ -659,8 +665,8 @@ enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
     }
     size_t count = sets[0].count > 0;
     compose_cut(build, reverse->zone, name);
-    bool added = put_with_own(build, forward, reverse->zone, name, sets, count,
-                              count || hm_dns_name_equal(name, &reverse->name));
+    bool added = merge_with_static(build, forward, reverse->zone, name, sets, count,
+                                   count || hm_dns_name_equal(name, &reverse->name));
     return added ? HM_DNS_HOLDER_RECORDS : count ? HM_DNS_HOLDER_HOST : HM_DNS_HOLDER_NONE;
 }
 

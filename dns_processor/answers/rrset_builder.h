@@ -49,15 +49,15 @@ struct hm_dns_zone_binding {
 
 /* Receives the new records of a name and takes ownership of their buffers, like
  * hm_dns_writer_put. */
-typedef void hm_dns_take_function(void *context, const struct hm_dns_zone *zone,
-                                  const struct hm_dns_name *name, const struct hm_dns_set *sets,
-                                  size_t count);
+typedef void hm_dns_receive_function(void *context, const struct hm_dns_zone *zone,
+                                     const struct hm_dns_name *name, const struct hm_dns_set *sets,
+                                     size_t count);
 
 struct hm_dns_build {
     struct hm_dns_map *map;
     struct hm_dns_writer *writer; /* writes to the map; only zones are added directly */
     /* If not NULL, receives the built names instead of the writer. */
-    hm_dns_take_function *take;
+    hm_dns_receive_function *deliver;
     void *taker;
     struct hm_dns_view view;
     struct hm_dns_forward *forward;
@@ -66,7 +66,7 @@ struct hm_dns_build {
     size_t cluster_count;
     struct hm_dns_reverse *reverse;
     size_t reverse_count;
-    struct hm_dns_zone_binding *founded; /* indexed by hm_dns_zone_place */
+    struct hm_dns_zone_binding *founded; /* indexed by hm_dns_zone_index */
     uint32_t serial;
     bool serial_known;
     size_t composed; /* total number of names built; measures work */

@@ -81,7 +81,7 @@ static const struct hm_dns_image *find_before(const struct hm_dnssec_served *ser
     return found ? found->signed_image : NULL;
 }
 
-static void sign(const struct hm_dnssec_served *served, struct hm_dnssec_zone *zone)
+static void sign_zone(const struct hm_dnssec_served *served, struct hm_dnssec_zone *zone)
 {
     if (!hm_dns_zone_soa(zone->zone)) {
         return; /* the zone is not ready, and answers SERVFAIL */
@@ -105,6 +105,6 @@ static void sign(const struct hm_dnssec_served *served, struct hm_dnssec_zone *z
 void hm_dnssec_served_sign(struct hm_dnssec_served *served)
 {
     for (size_t i = 0; i < served->count; i++) {
-        sign(served, &served->zones[i]);
+        sign_zone(served, &served->zones[i]);
     }
 }

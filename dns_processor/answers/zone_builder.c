@@ -159,7 +159,7 @@ size_t hm_dns_prefix_zones(const struct hm_addr *addr, unsigned bits)
 }
 
 /* Narrows a prefix to the prefix of its reverse zone with index `place`. */
-static void narrow(size_t place, struct hm_addr *addr, unsigned *bits)
+static void narrow_prefix(size_t place, struct hm_addr *addr, unsigned *bits)
 {
     unsigned spare = spare_bits(addr, *bits);
     *bits += spare;
@@ -169,7 +169,7 @@ static void narrow(size_t place, struct hm_addr *addr, unsigned *bits)
     addr->ip[byte] = (uint8_t)((base + place) << shift);
 }
 
-bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_reverse_place *at,
+bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_reverse_cursor *at,
                          struct hm_dns_name *out)
 {
     for (; at->prefix < settings->reverse_count; at->prefix++, at->zone = 0) {
@@ -177,7 +177,7 @@ bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_
         unsigned bits = settings->reverse[at->prefix].bits;
         HM_ASSERT(bits > 0 && bits <= 8 * hm_addr_ip_bytes(&addr));
         if (at->zone < hm_dns_prefix_zones(&addr, bits)) {
-            narrow(at->zone++, &addr, &bits);
+            narrow_prefix(at->zone++, &addr, &bits);
             *out = hm_dns_name_reverse(&addr, bits);
             return true;
         }
@@ -229,7 +229,7 @@ static void read_zone(struct hm_dns_build *build, const struct hm_dns_zone_confi
     HM_ASSERT(is_named);
     forward->consul = config->consul && forward->reserved && name_for_consul(forward);
     forward->reverse_at = build->reverse_count;
-    struct hm_dns_reverse_place at = {0};
+    struct hm_dns_reverse_cursor at = {0};
     for (struct hm_dns_name name; hm_dns_reverse_next(&config->settings, &at, &name);) {
         HM_APPEND(build->reverse, build->reverse_count) =
             (struct hm_dns_reverse){.name = name, .owner = index};
@@ -238,7 +238,7 @@ static void read_zone(struct hm_dns_build *build, const struct hm_dns_zone_confi
 }
 
 /* A zone to add to the map. */
-struct founding {
+struct candidacy {
     const struct hm_dns_name *name;
     struct hm_dns_zone **zone;
     bool elsewhere;
@@ -247,47 +247,47 @@ struct founding {
 
 static int compare_foundings(const void *left, const void *right)
 {
-    const struct founding *a = left;
-    const struct founding *b = right;
+    const struct candidacy *a = left;
+    const struct candidacy *b = right;
     int order = a->name->size - b->name->size;
     return order ? order : a->elsewhere - b->elsewhere;
 }
 
 /* Adds a delegation below a local zone. Skips it if the zone is served locally, is below another
  * delegation, or would cover names that are reserved for hosts and services. */
-static void delegate(struct hm_dns_build *build, const struct founding *founding)
+static void add_delegation(struct hm_dns_build *build, const struct candidacy *candidacy)
 {
-    const struct hm_dns_zone *parent = hm_dns_map_zone_of(build->map, founding->name);
+    const struct hm_dns_zone *parent = hm_dns_map_zone_of(build->map, candidacy->name);
     if (parent && !hm_dns_zone_is_delegated(parent) &&
-        !hm_dns_name_equal(hm_dns_zone_name(parent), founding->name) &&
-        !hm_dns_build_reserves(build, founding->name)) {
+        !hm_dns_name_equal(hm_dns_zone_name(parent), candidacy->name) &&
+        !hm_dns_build_reserves(build, candidacy->name)) {
         enum hm_status status =
-            hm_dns_map_add_zone(build->map, founding->name, true, founding->zone);
+            hm_dns_map_add_zone(build->map, candidacy->name, true, candidacy->zone);
         HM_ASSERT(status == HM_OK);
     }
 }
 
 /* Adds the zones to the map, parents before children, regardless of configuration order. */
-static void found_zones(struct hm_dns_build *build)
+static void create_zones(struct hm_dns_build *build)
 {
     size_t count = build->forward_count + build->reverse_count;
-    HM_AUTO_FREE struct founding *foundings = hm_alloc(count, sizeof *foundings);
+    HM_AUTO_FREE struct candidacy *foundings = hm_alloc(count, sizeof *foundings);
     build->founded = hm_alloc(count, sizeof *build->founded);
     for (size_t i = 0; i < build->forward_count; i++) {
         struct hm_dns_forward *forward = &build->forward[i];
-        foundings[i] = (struct founding){
+        foundings[i] = (struct candidacy){
             &forward->name, &forward->zone, forward->config.elsewhere, {.forward = forward}};
     }
     for (size_t i = 0; i < build->reverse_count; i++) {
         struct hm_dns_reverse *reverse = &build->reverse[i];
         foundings[build->forward_count + i] =
-            (struct founding){&reverse->name, &reverse->zone, false, {.reverse = reverse}};
+            (struct candidacy){&reverse->name, &reverse->zone, false, {.reverse = reverse}};
     }
     HM_SORT(foundings, count, compare_foundings);
     for (size_t i = 0; i < count; i++) {
         struct hm_dns_zone *above = hm_dns_map_zone_of(build->map, foundings[i].name);
         if (foundings[i].elsewhere) {
-            delegate(build, &foundings[i]);
+            add_delegation(build, &foundings[i]);
         } else {
             enum hm_status status =
                 hm_dns_map_add_zone(build->map, foundings[i].name, false, foundings[i].zone);
@@ -295,7 +295,7 @@ static void found_zones(struct hm_dns_build *build)
         }
         if (*foundings[i].zone) {
             foundings[i].founded.above = above && !hm_dns_zone_is_delegated(above) ? above : NULL;
-            build->founded[hm_dns_zone_place(*foundings[i].zone)] = foundings[i].founded;
+            build->founded[hm_dns_zone_index(*foundings[i].zone)] = foundings[i].founded;
         }
     }
 }
@@ -311,7 +311,7 @@ size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
     for (size_t i = 0; i < 2 * count; i++) {
         struct hm_dns_twice one = {.owner = i % count, .reverse = i >= count};
         const struct hm_dns_zone_config *zone = &zones[one.owner];
-        struct hm_dns_reverse_place at = {0};
+        struct hm_dns_reverse_cursor at = {0};
         while (one.reverse ? hm_dns_reverse_next(&zone->settings, &at, &one.name)
                            : at.zone++ == 0 && hm_dns_name_parse(zone->name, &one.name) == HM_OK) {
             uint64_t hash = hm_dns_apex_hash(&one.name);
@@ -374,7 +374,7 @@ struct hm_dns_build *hm_dns_build_new(struct hm_dns_map *map, struct hm_dns_writ
         read_zone(build, &zones[i]);
     }
     urcu_qsbr_thread_online();
-    found_zones(build);
+    create_zones(build);
     urcu_qsbr_thread_offline();
     build->cluster = hm_alloc(count, sizeof *build->cluster);
     for (size_t i = 0; i < build->forward_count; i++) {

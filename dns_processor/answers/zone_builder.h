@@ -16,11 +16,11 @@ struct hm_dns_nameserver {
 size_t hm_dns_prefix_zones(const struct hm_addr *addr, unsigned bits);
 /* Cursor for hm_dns_reverse_next, which iterates over the reverse zones of a zone and returns
  * false at the end. Start with a zeroed cursor. */
-struct hm_dns_reverse_place {
+struct hm_dns_reverse_cursor {
     uint32_t prefix;
     size_t zone; /* index among the zones of that prefix */
 };
-bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_reverse_place *at,
+bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_reverse_cursor *at,
                          struct hm_dns_name *out);
 
 /* The sources of a zone's records. The first source has precedence. */

@@ -26,8 +26,8 @@ struct hm_dns_axfr {
     /* Called for every record, in the order of the transfer. The new SOA record comes first, and
      * only once. Read `removes` in this function: true if the record was removed from the zone. */
     void *context;
-    void (*take)(void *context, const struct hm_dns_file_record *record,
-                 struct hm_conf_errors *errors);
+    void (*deliver)(void *context, const struct hm_dns_file_record *record,
+                    struct hm_conf_errors *errors);
     /* Preserve the case of SVCB and HTTPS targets, because DNSSEC signatures cover it (RFC 3597,
      * section 7). Other names are converted to lower case. */
     bool keeps_signed_case;

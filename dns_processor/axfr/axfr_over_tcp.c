@@ -15,8 +15,8 @@
 #define BYTES_MAX   HM_DNS_ZONE_FILE_BYTES_MAX
 #define TIME_MAX_MS 600000u
 
-static void tell_error(const struct hm_dns_axfr *axfr, struct hm_conf_errors *errors,
-                       const char *why)
+static void report_error(const struct hm_dns_axfr *axfr, struct hm_conf_errors *errors,
+                         const char *why)
 {
     hm_conf_error(errors, &(struct hm_conf_origin){.file = axfr->server}, "%s", why);
 }
@@ -46,7 +46,7 @@ static const char *wait_for(const struct connection *connection, short events)
 }
 
 /* Receives exactly `size` bytes. Returns NULL or an error message. */
-static const char *receive(const struct connection *connection, uint8_t *out, size_t size)
+static const char *receive_exactly(const struct connection *connection, uint8_t *out, size_t size)
 {
     while (size > 0) {
         const char *wrong = wait_for(connection, POLLIN);
@@ -68,8 +68,8 @@ static const char *receive(const struct connection *connection, uint8_t *out, si
 
 /* Sends the query and receives the whole response. Returns an error message, or NULL on success
  * or if the error was added to `errors`. */
-static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *connection,
-                            struct hm_conf_errors *errors)
+static const char *run_transfer(struct hm_dns_axfr *axfr, const struct connection *connection,
+                                struct hm_conf_errors *errors)
 {
     uint8_t question[2 + HM_DNS_AXFR_QUERY_MAX];
     size_t size = hm_dns_axfr_query(axfr, (uint64_t)time(NULL), question + 2);
@@ -82,9 +82,9 @@ static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *c
     const char *wrong = NULL;
     while (!wrong && !axfr->done) {
         uint8_t head[2];
-        wrong = receive(connection, head, sizeof head);
+        wrong = receive_exactly(connection, head, sizeof head);
         size = wrong ? 0 : hm_dns_get16(head);
-        wrong = wrong ? wrong : receive(connection, message, size);
+        wrong = wrong ? wrong : receive_exactly(connection, message, size);
         total += size;
         wrong = total > BYTES_MAX ? "the zone exceeds the limit of 64 MiB" : wrong;
         if (!wrong && !hm_dns_axfr_read(axfr, message, size, (uint64_t)time(NULL), errors)) {
@@ -95,7 +95,7 @@ static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *c
 }
 
 /* Returns a message with the likely causes of a connect() error. */
-static const char *explain(int error)
+static const char *explain_error(int error)
 {
     return error == ECONNREFUSED ? "connection refused: no DNS server is listening on that TCP "
                                    "port, or a firewall rejects the connection"
@@ -129,7 +129,7 @@ static const char *connect_to(const struct connection *connection,
         return NULL;
     }
     if (errno != EINPROGRESS) {
-        return explain(errno);
+        return explain_error(errno);
     }
     const char *wrong = wait_for(connection, POLLOUT);
     if (wrong == silent) {
@@ -138,7 +138,7 @@ static const char *connect_to(const struct connection *connection,
     }
     if (!wrong && getsockopt(connection->fd, SOL_SOCKET, SO_ERROR, &error, &error_size) == 0 &&
         error) {
-        wrong = explain(error);
+        wrong = explain_error(error);
     }
     return wrong;
 }
@@ -161,9 +161,9 @@ void hm_dns_transfer_fetch(struct hm_dns_axfr *axfr, const struct hm_addr *serve
     }
     wrong = wrong ? wrong : bind_to(&connection, from);
     wrong = wrong ? wrong : connect_to(&connection, &to, size);
-    wrong = wrong ? wrong : transfer(axfr, &connection, errors);
+    wrong = wrong ? wrong : run_transfer(axfr, &connection, errors);
     if (wrong) {
-        tell_error(axfr, errors, wrong);
+        report_error(axfr, errors, wrong);
     }
     hm_close(connection.fd);
 }

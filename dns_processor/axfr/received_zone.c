@@ -24,7 +24,7 @@ struct hm_dns_received_record {
     bool removes;
 };
 
-static struct hm_bytes copy(struct hm_dns_received *received, struct hm_bytes bytes)
+static struct hm_bytes copy_bytes(struct hm_dns_received *received, struct hm_bytes bytes)
 {
     received->bytes += bytes.size;
     return hm_arena_copy(&received->arena, bytes);
@@ -47,7 +47,7 @@ void hm_dns_received_add(struct hm_dns_received *received, const struct hm_dns_n
         return;
     }
     if (type == HM_DNS_SOA) {
-        received->soa = copy(received, rdata);
+        received->soa = copy_bytes(received, rdata);
         received->soa_ttl = ttl;
         return;
     }
@@ -55,8 +55,9 @@ void hm_dns_received_add(struct hm_dns_received *received, const struct hm_dns_n
     const struct hm_dns_received_record *last =
         received->count ? &received->records[received->count - 1] : NULL;
     struct hm_dns_received_record record = {
-        .name = last && hm_bytes_equal(last->name, owner) ? last->name : copy(received, owner),
-        .rdata = copy(received, rdata),
+        .name =
+            last && hm_bytes_equal(last->name, owner) ? last->name : copy_bytes(received, owner),
+        .rdata = copy_bytes(received, rdata),
         .ttl = ttl,
         .order = (uint32_t)received->count + 1,
         .type = type,
@@ -140,7 +141,7 @@ static void gather_record(struct gathered *to, const struct hm_dns_received_reco
 
 /* Applies the changes. The last change to a record wins. Returns false if a change deletes a
  * record that does not exist. */
-static bool gather(const struct hm_dns_received *received, struct gathered *to)
+static bool apply_changes(const struct hm_dns_received *received, struct gathered *to)
 {
     const struct hm_dns_received_record *records = received->records;
     for (size_t i = 0, next; i < received->count; i = next) {
@@ -166,7 +167,7 @@ static bool gather(const struct hm_dns_received *received, struct gathered *to)
 static struct hm_dns_image *make_image(const struct hm_dns_received *received,
                                        const struct hm_dns_image *before, struct gathered *room)
 {
-    if (!gather(received, room)) {
+    if (!apply_changes(received, room)) {
         return NULL;
     }
     return hm_dns_image_make(&received->zone, before, received->soa, received->soa_ttl, room->names,
@@ -257,7 +258,7 @@ static void get_set(struct hm_reader *in, struct hm_arena *arena, struct hm_dns_
     struct hm_bytes *rdata = hm_arena_alloc(arena, out->count, sizeof *rdata);
     for (uint32_t i = 0; i < out->count; i++) {
         struct hm_reader as_written = *in; /* keeps the case, which signatures cover */
-        (void)hm_dns_own_get(in, arena, out->type);
+        (void)hm_dns_static_get(in, arena, out->type);
         rdata[i] = hm_wire_get_sized(&as_written, UINT16_MAX);
     }
     out->rdata = rdata;
@@ -289,7 +290,7 @@ struct hm_dns_image *hm_dns_image_read(const struct hm_dns_name *zone, struct hm
     struct hm_dns_image_name *names = NULL;
     size_t count = 0;
     uint32_t ttl = (uint32_t)hm_wire_get_at_most(&in, UINT32_MAX);
-    struct hm_bytes soa = hm_dns_own_get(&in, &arena, HM_DNS_SOA);
+    struct hm_bytes soa = hm_dns_static_get(&in, &arena, HM_DNS_SOA);
     struct hm_dns_image_name name;
     while (hm_reader_left(&in) && get_name(&in, zone, &arena, &name)) {
         HM_APPEND(names, count) = name;

@@ -53,7 +53,7 @@ struct hm_dns_transfer {
 
 /* ---- the sequence of records ---- */
 
-static bool take_soa(struct hm_dns_transfer *transfer, size_t of)
+static bool next_soa(struct hm_dns_transfer *transfer, size_t of)
 {
     const struct hm_dns_image *image = transfer->images[of];
     struct record *record = &transfer->record;
@@ -84,7 +84,7 @@ static bool other_has(struct hm_dns_transfer *transfer, const struct hm_dns_imag
     return order == 0;
 }
 
-static bool take_from_name(struct hm_dns_transfer *transfer)
+static bool next_from_name(struct hm_dns_transfer *transfer)
 {
     const struct hm_dns_image_name *name = transfer->name;
     for (; name && transfer->set_at < name->set_count; transfer->set_at++) {
@@ -112,11 +112,11 @@ static void begin_walk(struct hm_dns_transfer *transfer)
     transfer->name = NULL;
 }
 
-static bool take_difference(struct hm_dns_transfer *transfer)
+static bool next_difference(struct hm_dns_transfer *transfer)
 {
     const struct hm_dns_image_name *before;
     const struct hm_dns_image_name *after;
-    while (!take_from_name(transfer)) {
+    while (!next_from_name(transfer)) {
         if (!hm_dns_image_walk_next(&transfer->walk, &before, &after)) {
             return false;
         }
@@ -131,24 +131,24 @@ static bool take_difference(struct hm_dns_transfer *transfer)
 }
 
 /* Finds the next record of the current stage. Returns false if there are no more. */
-static bool take_from_stage(struct hm_dns_transfer *transfer)
+static bool next_from_stage(struct hm_dns_transfer *transfer)
 {
     bool entered = transfer->entered;
     transfer->entered = true;
     switch (transfer->stage) {
     case STAGE_BEFORE:
-        return !entered && take_soa(transfer, transfer->step - 1);
+        return !entered && next_soa(transfer, transfer->step - 1);
     case STAGE_AFTER:
-        return !entered && take_soa(transfer, transfer->step);
+        return !entered && next_soa(transfer, transfer->step);
     case STAGE_BEGIN:
     case STAGE_END:
-        return !entered && take_soa(transfer, transfer->count - 1);
+        return !entered && next_soa(transfer, transfer->count - 1);
     case STAGE_GOES:
     case STAGE_COMES:
         if (!entered) {
             begin_walk(transfer);
         }
-        return take_difference(transfer);
+        return next_difference(transfer);
     case STAGE_DONE:
         break;
     }
@@ -171,17 +171,17 @@ static enum stage stage_after(struct hm_dns_transfer *transfer)
     return transfer->stage + 1;
 }
 
-static void take_next(struct hm_dns_transfer *transfer)
+static void next_record(struct hm_dns_transfer *transfer)
 {
-    while (!take_from_stage(transfer)) {
+    while (!next_from_stage(transfer)) {
         transfer->stage = stage_after(transfer);
         transfer->entered = false;
     }
 }
 
-static size_t take_and_count(struct hm_dns_transfer *transfer)
+static size_t next_counted_record(struct hm_dns_transfer *transfer)
 {
-    take_next(transfer);
+    next_record(transfer);
     return transfer->record.owner.size + HM_DNS_RR_FIXED + transfer->record.rdata.size;
 }
 
@@ -196,13 +196,13 @@ bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
     whole->images = changes->images + count - 1;
     whole->count = 1;
     whole->whole = true;
-    size_t changes_size = take_and_count(changes);
-    size_t whole_size = FEW_BYTES + take_and_count(whole);
+    size_t changes_size = next_counted_record(changes);
+    size_t whole_size = FEW_BYTES + next_counted_record(whole);
     while (changes->stage != STAGE_DONE && whole->stage != STAGE_DONE) {
         if (changes_size <= whole_size) {
-            changes_size += take_and_count(changes);
+            changes_size += next_counted_record(changes);
         } else {
-            whole_size += take_and_count(whole);
+            whole_size += next_counted_record(whole);
         }
     }
     return changes->stage != STAGE_DONE;
@@ -218,7 +218,7 @@ struct last_name {
     uint16_t places[HM_DNS_NAME_MAX + 1];
 };
 
-static void note_place(struct last_name *last, size_t tail, size_t place)
+static void note_offset(struct last_name *last, size_t tail, size_t place)
 {
     last->places[tail] = place <= HM_DNS_POINTER_MAX ? (uint16_t)place : 0;
 }
@@ -227,8 +227,8 @@ static void begin_names(struct last_name *last, const struct hm_dns_query *query
 {
     *last = (struct last_name){.name = hm_dns_name_bytes(&query->name)};
     for (size_t i = 0; i < query->label_count; i++) {
-        note_place(last, (size_t)query->name.size - query->label_at[i],
-                   (size_t)query->name_at + query->label_at[i]);
+        note_offset(last, (size_t)query->name.size - query->label_at[i],
+                    (size_t)query->name_at + query->label_at[i]);
     }
 }
 
@@ -261,7 +261,7 @@ static bool put_name(struct hm_dns_reply *reply, struct last_name *last, struct 
     last->name = name;
     memset(&last->places[shared + 1], 0, (HM_DNS_NAME_MAX - shared) * sizeof *last->places);
     for (size_t at = 0; at < own; at += (size_t)name.data[at] + 1) {
-        note_place(last, name.size - at, place + at);
+        note_offset(last, name.size - at, place + at);
     }
     return true;
 }
@@ -322,7 +322,7 @@ size_t hm_dns_transfer_next(struct hm_dns_transfer *transfer, uint8_t *out, size
     reply.authoritative = true;
     while (transfer->stage != STAGE_DONE && reply.size < HM_DNS_TRANSFER_FULL &&
            put_record(&reply, &owner, &target, &transfer->record)) {
-        take_next(transfer);
+        next_record(transfer);
     }
     if (reply.answer_count == 0) {
         return 0;
@@ -351,7 +351,7 @@ struct hm_dns_transfer *hm_dns_transfer_new(struct hm_bytes packet,
     transfer->query = *query;
     memcpy(transfer->head, packet.data, HM_DNS_HEADER_SIZE + (size_t)query->question_size);
     transfer->tsig = tsig ? *tsig : (struct hm_dns_tsig){0};
-    take_next(transfer);
+    next_record(transfer);
     return transfer;
 }
 

@@ -15,8 +15,8 @@ struct exchange {
     struct hm_dns_received received;
 };
 
-static void take_record(void *context, const struct hm_dns_file_record *record,
-                        struct hm_conf_errors *)
+static void handle_record(void *context, const struct hm_dns_file_record *record,
+                          struct hm_conf_errors *)
 {
     struct exchange *exchange = context;
     hm_dns_received_add(&exchange->received, &record->name, record->type, record->ttl,
@@ -28,7 +28,7 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
 static bool query_primary(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind kind,
                           struct exchange *exchange)
 {
-    const struct hm_addr *server = &refresh->primaries.addresses[refresh->asked];
+    const struct hm_addr *server = &refresh->primaries.addresses[refresh->requested];
     HM_LOCAL(hm_conf_errors, errors);
     char text[HM_ADDR_TEXT_BYTES];
     uint32_t ttl;
@@ -36,7 +36,7 @@ static bool query_primary(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind 
         .axfr = {.zone = refresh->zone,
                  .server = hm_addr_format(server, text),
                  .context = exchange,
-                 .take = take_record,
+                 .deliver = handle_record,
                  .kind = kind,
                  .keeps_signed_case = true,
                  .is_signed = refresh->primaries.key.size > 0},
@@ -48,7 +48,7 @@ static bool query_primary(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind 
     if (exchange->axfr.is_signed) {
         hm_dns_tsig_start(&exchange->axfr.tsig, &refresh->key);
     }
-    const struct hm_addr *from = &refresh->from[refresh->asked];
+    const struct hm_addr *from = &refresh->from[refresh->requested];
     bool is_further = kind == HM_DNS_AXFR_SOA && refresh->result == HM_DNS_REFRESH_SAME;
     hm_dns_transfer_fetch(&exchange->axfr, server, from->family ? from : NULL,
                           is_further ? FURTHER_SILENCE_MS : SILENCE_MS, refresh->stop_fd, &errors);
@@ -63,7 +63,7 @@ static bool query_primary(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind 
 }
 
 /* Transfers the zone with a query of this kind. */
-static bool transfer(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind kind)
+static bool transfer_zone(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind kind)
 {
     struct exchange exchange;
     struct hm_dns_image *image = NULL;
@@ -102,14 +102,14 @@ static bool is_newer(struct hm_dns_refresh *refresh, uint32_t serial)
                       "zone is ignored until the local copy expires. To transfer it now, run "
                       "`hivemind dns transfer %s`",
                       refresh->why.size ? "; " : "",
-                      HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->asked]), serial, own,
+                      HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->requested]), serial, own,
                       HM_DNS_NAME_TEXT(&refresh->zone));
     }
     return false;
 }
 
 /* Transfers the zone from one primary if it has a newer version. */
-static bool ask_primary(struct hm_dns_refresh *refresh)
+static bool refresh_from_primary(struct hm_dns_refresh *refresh)
 {
     struct exchange exchange;
     bool newer = true;
@@ -119,8 +119,8 @@ static bool ask_primary(struct hm_dns_refresh *refresh)
         hm_dns_received_fini(&exchange.received);
     }
     /* Fall back to AXFR if IXFR fails. */
-    return newer && ((refresh->image && transfer(refresh, HM_DNS_AXFR_CHANGES)) ||
-                     transfer(refresh, HM_DNS_AXFR_WHOLE));
+    return newer && ((refresh->image && transfer_zone(refresh, HM_DNS_AXFR_CHANGES)) ||
+                     transfer_zone(refresh, HM_DNS_AXFR_WHOLE));
 }
 
 void hm_dns_refresh_run(struct hm_dns_refresh *refresh)
@@ -129,15 +129,15 @@ void hm_dns_refresh_run(struct hm_dns_refresh *refresh)
     size_t same = count;
     refresh->result = HM_DNS_REFRESH_FAILED;
     for (size_t i = 0; i < count; i++) {
-        refresh->asked = (refresh->first + i) % count;
-        if (ask_primary(refresh)) {
+        refresh->requested = (refresh->first + i) % count;
+        if (refresh_from_primary(refresh)) {
             return;
         }
-        same = same == count && refresh->result == HM_DNS_REFRESH_SAME ? refresh->asked : same;
+        same = same == count && refresh->result == HM_DNS_REFRESH_SAME ? refresh->requested : same;
     }
     /* A failed transfer may have overwritten `result`. */
     refresh->result = same < count ? HM_DNS_REFRESH_SAME : HM_DNS_REFRESH_FAILED;
-    refresh->asked = same < count ? same : refresh->asked;
+    refresh->requested = same < count ? same : refresh->requested;
 }
 
 void hm_dns_refresh_free(struct hm_dns_refresh *refresh)

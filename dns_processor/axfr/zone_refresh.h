@@ -26,7 +26,7 @@ struct hm_dns_refresh {
     int stop_fd; /* becomes readable to cancel the refresh */
 
     enum hm_dns_refresh_result result;
-    size_t asked;      /* index of the primary that responded */
+    size_t requested;  /* index of the primary that responded */
     bool is_earlier;   /* a primary reported an older serial */
     struct hm_buf why; /* errors from the primaries that were tried */
 };

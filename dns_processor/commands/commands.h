@@ -38,8 +38,8 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
                          struct hm_dns_name *name);
 /* Sends request `number` to a DNS node for the zone in the first argument, and stores the zone
  * name in `zone`. Returns the exit code. */
-int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget_ask ask,
-                       char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer);
+int hm_dns_command_request(struct hm_cli *cli, uint32_t number, struct hm_dns_zone_operation ask,
+                           char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer);
 /* Splits the name of a listed item. Returns the name relative to the zone. `configured` is set if
  * commands cannot change the records; `role` receives the role that publishes them, or no bytes. */
 struct hm_bytes hm_dns_command_item_name(const struct hm_dns_list_name *item, bool *configured,
@@ -50,7 +50,7 @@ int hm_dns_command_names(struct hm_cli *cli, const char *zone,
                          void (*each)(void *context, const struct hm_dns_list_name *name),
                          void *context);
 /* Warns that `count` records do not resolve behind a forwarder, because they leave the zone
- * (hm_dns_own_leaves_zone). Prints nothing if `count` is 0. */
+ * (hm_dns_static_leaves_zone). Prints nothing if `count` is 0. */
 void hm_dns_command_warn_of_forwarders(struct hm_cli *cli, const char *zone, size_t count);
 /* Prints the static records that are currently not served, with reasons. Returns the exit code. */
 int hm_dns_command_hidden(struct hm_cli *cli, const char *zone);
@@ -63,8 +63,9 @@ size_t hm_dns_command_signing_key(struct hm_cli *cli, const char *path,
 int hm_dns_command_key(struct hm_cli *cli, const char *word, struct hm_dns_tsig_key *out);
 
 /* Fetches a DNS node's answer for a name with an explanation, like GET /dns/why. The caller
- * frees `told`. Returns the exit code. */
-int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *type, json_t **told);
+ * frees `reported`. Returns the exit code. */
+int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *type,
+                           json_t **reported);
 
 /* Adds a value to the JSON output, taking ownership of it. */
 void hm_dns_command_json(struct hm_cli *cli, const char *key, json_t *json);

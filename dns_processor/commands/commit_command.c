@@ -6,9 +6,9 @@ static int run_commit(struct hm_cli *cli)
 {
     char zone[HM_DOMAIN_MAX + 1];
     struct hm_cli_reply answer;
-    int code = hm_dns_command_ask(cli, HM_DNS_ASK_COMMIT,
-                                  (struct hm_dns_forget_ask){.timeout_ms = hm_cli_timeout_ms(cli)},
-                                  zone, &answer);
+    int code = hm_dns_command_request(
+        cli, HM_DNS_REQUEST_COMMIT,
+        (struct hm_dns_zone_operation){.timeout_ms = hm_cli_timeout_ms(cli)}, zone, &answer);
     if (code == EXIT_OK) {
         hm_dns_command_changed(cli, zone, "committed with this node's configuration", answer.index);
     }

@@ -17,19 +17,19 @@
 #define KEY_LOST    'l'
 #define KEY_FILE    'k'
 
-static int ask_keys(struct hm_cli *cli, const struct hm_dnssec_take *wanted,
-                    struct hm_dnssec_state *state)
+static int request_keys(struct hm_cli *cli, const struct hm_dnssec_import *wanted,
+                        struct hm_dnssec_state *state)
 {
     HM_LOCAL(hm_buf, ask);
     struct hm_cli_reply answer;
     hm_buf_reserve(&ask, 2 * HM_DNS_NAME_TEXT_BYTES); /* avoid a realloc that copies the secret */
-    if (wanted->ask.wish == HM_DNSSEC_TAKE) {
-        hm_dnssec_take_write(wanted, &ask);
+    if (wanted->ask.wish == HM_DNSSEC_IMPORT) {
+        hm_dnssec_import_write(wanted, &ask);
     } else {
-        hm_dnssec_ask_write(&wanted->ask, &ask);
+        hm_dnssec_request_write(&wanted->ask, &ask);
     }
     uint32_t wait_ms = wanted->ask.wish == HM_DNSSEC_REPORT ? 0 : hm_cli_timeout_ms(cli);
-    int code = hm_cli_request(cli, HM_DNSSEC_ASK, ask.data, ask.size, wait_ms, &answer);
+    int code = hm_cli_request(cli, HM_DNSSEC_REQUEST, ask.data, ask.size, wait_ms, &answer);
     sodium_memzero(ask.data, ask.size);
     if (code == EXIT_OK &&
         !hm_dnssec_state_read((struct hm_bytes){answer.body, answer.size}, state)) {
@@ -42,12 +42,12 @@ static int ask_keys(struct hm_cli *cli, const struct hm_dnssec_take *wanted,
     return code;
 }
 
-static int ask_zone(struct hm_cli *cli, const char *zone, enum hm_dnssec_wish wish,
-                    struct hm_dnssec_state *state)
+static int request_zone_keys(struct hm_cli *cli, const char *zone, enum hm_dnssec_wish wish,
+                             struct hm_dnssec_state *state)
 {
-    return ask_keys(
+    return request_keys(
         cli,
-        &(struct hm_dnssec_take){.ask = {.zone = hm_bytes_of_text(zone), .wish = (uint8_t)wish}},
+        &(struct hm_dnssec_import){.ask = {.zone = hm_bytes_of_text(zone), .wish = (uint8_t)wish}},
         state);
 }
 
@@ -60,8 +60,8 @@ static void ds_of(const struct hm_dnssec_state *state, const struct hm_dns_name 
     hm_dnssec_key_ds(&key, zone, ds);
 }
 
-static void tell_ds(struct hm_cli *cli, const struct hm_dnssec_state *state,
-                    const struct hm_dns_name *zone)
+static void print_ds(struct hm_cli *cli, const struct hm_dnssec_state *state,
+                     const struct hm_dns_name *zone)
 {
     uint8_t ds[HM_DNSSEC_DS_BYTES];
     char name[HM_DNS_NAME_TEXT_BYTES];
@@ -98,13 +98,14 @@ static int run_ds(struct hm_cli *cli)
             cli, "invalid reverse zone '%s': expected a domain name such as 10.in-addr.arpa",
             reverse);
     }
-    int code = ask_keys(cli,
-                        &(struct hm_dnssec_take){.ask = {.zone = hm_bytes_of_text(zone),
-                                                         .reverse = hm_bytes_of_text(reverse)}},
-                        &state);
+    int code =
+        request_keys(cli,
+                     &(struct hm_dnssec_import){.ask = {.zone = hm_bytes_of_text(zone),
+                                                        .reverse = hm_bytes_of_text(reverse)}},
+                     &state);
     if (code == EXIT_OK) {
         open_json(cli, zone, &state);
-        tell_ds(cli, &state, &name);
+        print_ds(cli, &state, &name);
         hm_cli_json_close(cli);
     }
     return code;
@@ -156,8 +157,8 @@ static const char *print_time(uint32_t time, char text[32])
     return text;
 }
 
-static void tell_stage(struct hm_cli *cli, const char *zone, const struct hm_dnssec_state *state,
-                       const struct hm_dns_name *name)
+static void print_stage(struct hm_cli *cli, const char *zone, const struct hm_dnssec_state *state,
+                        const struct hm_dns_name *name)
 {
     char text[32];
     open_json(cli, zone, state);
@@ -176,7 +177,7 @@ static void tell_stage(struct hm_cli *cli, const char *zone, const struct hm_dns
                      "The new key of %s is signing. Replace the old DS record in the parent zone "
                      "with this record, then run this command again:",
                      zone);
-        tell_ds(cli, state, name);
+        print_ds(cli, state, name);
         hm_cli_print(cli,
                      "If this machine cannot query the parent zone, or if resolvers use the record "
                      "as a trust anchor, run this instead:\n"
@@ -200,7 +201,7 @@ static int forget_keys(struct hm_cli *cli, const char *zone, struct hm_dnssec_st
             "for the whole zone for as long as the parent zone has the old DS record.")) {
         return EXIT_FAILED;
     }
-    int code = ask_zone(cli, zone, HM_DNSSEC_RESTART, state);
+    int code = request_zone_keys(cli, zone, HM_DNSSEC_RESTART, state);
     if (code == EXIT_OK && state->key_count < key_count) {
         hm_cli_print(
             cli,
@@ -222,17 +223,18 @@ static int forget_keys(struct hm_cli *cli, const char *zone, struct hm_dnssec_st
 }
 
 /* Imports the zone's signing key from another server's key file. */
-static int take_key(struct hm_cli *cli, const char *zone, struct hm_dnssec_state *state)
+static int import_key(struct hm_cli *cli, const char *zone, struct hm_dnssec_state *state)
 {
     uint8_t secret[HM_DNSSEC_SECRET_BYTES_MAX];
     int code = EXIT_FAILED;
-    struct hm_dnssec_take ask = {.ask = {.zone = hm_bytes_of_text(zone), .wish = HM_DNSSEC_TAKE}};
+    struct hm_dnssec_import ask = {
+        .ask = {.zone = hm_bytes_of_text(zone), .wish = HM_DNSSEC_IMPORT}};
     ask.secret = (struct hm_bytes){
         secret, hm_dns_command_signing_key(cli, hm_cli_option(cli, KEY_FILE), secret, &code)};
     if (ask.secret.size &&
         hm_cli_confirm(cli, "The imported key replaces the zone's current key immediately. DNSSEC "
                             "validation will fail on resolvers that trust only the current key.")) {
-        code = ask_keys(cli, &ask, state);
+        code = request_keys(cli, &ask, state);
     }
     sodium_memzero(secret, sizeof secret);
     return code;
@@ -247,7 +249,7 @@ static int run_roll(struct hm_cli *cli)
     if (!hm_dns_command_zone(cli, 0, zone, &name)) {
         return EXIT_USAGE;
     }
-    int code = ask_zone(cli, zone, HM_DNSSEC_REPORT, &state);
+    int code = request_zone_keys(cli, zone, HM_DNSSEC_REPORT, &state);
     if (code != EXIT_OK) {
         return code;
     }
@@ -256,15 +258,15 @@ static int run_roll(struct hm_cli *cli)
         return forget_keys(cli, zone, &state);
     }
     if (hm_cli_option(cli, KEY_FILE)) {
-        code = take_key(cli, zone, &state);
+        code = import_key(cli, zone, &state);
     } else if (state.stage == HM_DNSSEC_STEADY) {
-        code = ask_zone(cli, zone, HM_DNSSEC_ROLL, &state);
+        code = request_zone_keys(cli, zone, HM_DNSSEC_ROLL, &state);
     } else if (state.stage == HM_DNSSEC_PENDING &&
                (hm_cli_option(cli, KEY_TRUSTED) || parent_has(zone, ds))) {
-        code = ask_zone(cli, zone, HM_DNSSEC_CONFIRM, &state);
+        code = request_zone_keys(cli, zone, HM_DNSSEC_CONFIRM, &state);
     }
     if (code == EXIT_OK) {
-        tell_stage(cli, zone, &state, &name);
+        print_stage(cli, zone, &state, &name);
     }
     return code;
 }

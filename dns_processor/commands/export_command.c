@@ -33,7 +33,7 @@ static bool get_record(struct hm_reader *in, struct record *out)
 }
 
 /* Adds a page. Returns false if it is invalid. */
-static bool take_page(struct zone *zone, struct hm_bytes page)
+static bool add_page(struct zone *zone, struct hm_bytes page)
 {
     struct hm_reader in = hm_reader_of(page);
     zone->more = hm_wire_get_flag(&in);
@@ -56,7 +56,7 @@ static bool take_page(struct zone *zone, struct hm_bytes page)
     return !in.bad;
 }
 
-static int fetch(struct hm_cli *cli, const struct hm_dns_name *name, struct zone *zone)
+static int fetch_zone(struct hm_cli *cli, const struct hm_dns_name *name, struct zone *zone)
 {
     int code = EXIT_OK;
     unsigned tries = 0;
@@ -67,8 +67,8 @@ static int fetch(struct hm_cli *cli, const struct hm_dns_name *name, struct zone
         tries += zone->last.size == 0;
         hm_wire_put_bytes(&ask, hm_dns_name_bytes(name));
         hm_wire_put_bytes(&ask, hm_buf_view(&zone->last));
-        code = hm_cli_request(cli, HM_DNS_ASK_EXPORT, ask.data, ask.size, 0, &answer);
-        if (code == EXIT_OK && !take_page(zone, (struct hm_bytes){answer.body, answer.size})) {
+        code = hm_cli_request(cli, HM_DNS_REQUEST_EXPORT, ask.data, ask.size, 0, &answer);
+        if (code == EXIT_OK && !add_page(zone, (struct hm_bytes){answer.body, answer.size})) {
             code = hm_cli_error(cli, HM_BAD_BYTES,
                                 "invalid response from the DNS node: expected zone data");
         }
@@ -106,7 +106,7 @@ static int run_export(struct hm_cli *cli)
     if (!hm_dns_command_zone(cli, 0, text, &name)) {
         return EXIT_USAGE;
     }
-    int code = fetch(cli, &name, &zone);
+    int code = fetch_zone(cli, &name, &zone);
     struct hm_reader in = hm_reader_of(hm_buf_view(&zone.records));
     hm_cli_json_array(cli, NULL);
     while (code == EXIT_OK && hm_reader_left(&in) > 0 && get_record(&in, &record)) {

@@ -49,7 +49,7 @@ static void add_name(struct names *names, struct hm_bytes name, uint64_t index,
 
 /* ---- what changes ---- */
 
-static void take_name(void *context, const struct hm_dns_list_name *name)
+static void collect_name(void *context, const struct hm_dns_list_name *name)
 {
     struct import *import = context;
     bool configured;
@@ -68,34 +68,34 @@ static void take_name(void *context, const struct hm_dns_list_name *name)
 
 /* Merges the existing records of a name with the imported records. Returns false if they
  * conflict. */
-static bool merge(const struct hm_dns_list_name *there, const struct hm_dns_list_name *more,
-                  struct hm_buf *out)
+static bool merge_records(const struct hm_dns_list_name *there, const struct hm_dns_list_name *more,
+                          struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_own own;
-    struct hm_dns_own added;
-    bool sound = hm_dns_own_read(there->records, &arena, &own) &&
-                 hm_dns_own_read(more->records, &arena, &added);
+    struct hm_dns_static own;
+    struct hm_dns_static added;
+    bool sound = hm_dns_static_read(there->records, &arena, &own) &&
+                 hm_dns_static_read(more->records, &arena, &added);
     for (uint32_t i = 0; sound && i < added.count; i++) {
-        const struct hm_dns_own_set *set = &added.sets[i];
+        const struct hm_dns_static_set *set = &added.sets[i];
         for (uint32_t j = 0; sound && j < set->count; j++) {
-            sound = hm_dns_own_add(&own, &arena, set->type, set->ttl, set->rdata[j]);
+            sound = hm_dns_static_add(&own, &arena, set->type, set->ttl, set->rdata[j]);
         }
     }
     if (sound) {
-        hm_dns_own_write(&own, out);
+        hm_dns_static_write(&own, out);
         /* A CNAME record excludes others. */
-        sound =
-            out->size <= HM_DNS_OWN_BYTES_MAX && hm_dns_own_read(hm_buf_view(out), &arena, &own);
+        sound = out->size <= HM_DNS_STATIC_BYTES_MAX &&
+                hm_dns_static_read(hm_buf_view(out), &arena, &own);
     }
     return sound;
 }
 
-static void count(struct import *import, struct hm_bytes name, struct hm_bytes records)
+static void count_changes(struct import *import, struct hm_bytes name, struct hm_bytes records)
 {
     add_name(&import->after, name, 0, records);
     import->name_count++;
-    import->cut_count += hm_dns_own_has(records, HM_DNS_NS);
+    import->cut_count += hm_dns_static_has(records, HM_DNS_NS);
 }
 
 /* Adds the change for an imported name. `there` has its existing records, or is NULL. Returns
@@ -106,7 +106,7 @@ static bool change_name(struct import *import, const struct hm_dns_list_name *th
     HM_LOCAL(hm_buf, merged);
     struct hm_bytes records = name->records;
     if (there && !hm_cli_option(import->cli, REPLACE)) {
-        if (!merge(there, name, &merged)) {
+        if (!merge_records(there, name, &merged)) {
             fprintf(stderr,
                     "%.*s has existing records that conflict with the imported records, such as a "
                     "CNAME\n",
@@ -122,7 +122,7 @@ static bool change_name(struct import *import, const struct hm_dns_list_name *th
         records = hm_arena_copy(&import->arena, records);
         add_name(&import->changes, name->name, there ? there->index : 0, records);
     }
-    count(import, name->name, records);
+    count_changes(import, name->name, records);
     return true;
 }
 
@@ -131,7 +131,7 @@ static void leave_name(struct import *import, const struct hm_dns_list_name *the
     if (hm_cli_option(import->cli, REPLACE)) {
         add_name(&import->removals, there->name, there->index, (struct hm_bytes){0});
     } else {
-        count(import, there->name, there->records);
+        count_changes(import, there->name, there->records);
     }
 }
 
@@ -163,12 +163,12 @@ static int find_changes(struct import *import)
             "nothing was imported. Remove the conflicting records with `hivemind dns remove`, or "
             "use --replace to remove all records that are not in the source");
     }
-    if (import->name_count > HM_DNS_OWN_NAMES_MAX) {
+    if (import->name_count > HM_DNS_STATIC_NAMES_MAX) {
         return hm_cli_error(
             import->cli, HM_FULL,
             "nothing was imported: the zone would have %zu names with static records, and the "
             "limit is %u. For a larger zone, add the zone file to `sources`",
-            import->name_count, HM_DNS_OWN_NAMES_MAX);
+            import->name_count, HM_DNS_STATIC_NAMES_MAX);
     }
     return EXIT_OK;
 }
@@ -177,23 +177,23 @@ static int find_changes(struct import *import)
 
 /* Sends as many changes as fit in one request, starting at `*from`, and advances `*from`. With
  * `checks`, the node only validates them. */
-static int ask_some(struct import *import, const struct names *changes, size_t *from, bool checks)
+static int send_batch(struct import *import, const struct names *changes, size_t *from, bool checks)
 {
-    struct hm_dns_import_ask ask = {.zone = hm_bytes_of_text(import->zone),
-                                    .names.items = &changes->items[*from],
-                                    .checks = checks,
-                                    .timeout_ms = hm_cli_timeout_ms(import->cli)};
+    struct hm_dns_import_request request = {.zone = hm_bytes_of_text(import->zone),
+                                            .names.items = &changes->items[*from],
+                                            .checks = checks,
+                                            .timeout_ms = hm_cli_timeout_ms(import->cli)};
     HM_LOCAL(hm_buf, body);
     struct hm_cli_reply answer;
     size_t bytes = 0;
-    while (*from < changes->count && ask.names.items_count < HM_DNS_IMPORT_NAMES_MAX &&
+    while (*from < changes->count && request.names.items_count < HM_DNS_IMPORT_NAMES_MAX &&
            bytes < WRITE_BYTES_MAX) {
         bytes += changes->items[(*from)++].records.size;
-        ask.names.items_count++;
+        request.names.items_count++;
     }
-    hm_dns_import_ask_write(&ask, &body);
-    int code = hm_cli_request(import->cli, HM_DNS_ASK_IMPORT, body.data, body.size,
-                              checks ? 0 : ask.timeout_ms, &answer);
+    hm_dns_import_request_write(&request, &body);
+    int code = hm_cli_request(import->cli, HM_DNS_REQUEST_IMPORT, body.data, body.size,
+                              checks ? 0 : request.timeout_ms, &answer);
 
     if (code == EXIT_OK) {
         import->index = answer.index;
@@ -202,11 +202,11 @@ static int ask_some(struct import *import, const struct names *changes, size_t *
     return code;
 }
 
-static int ask_all(struct import *import, const struct names *changes, bool checks)
+static int send_all_batches(struct import *import, const struct names *changes, bool checks)
 {
     int code = EXIT_OK;
     for (size_t from = 0; from < changes->count && code == EXIT_OK;) {
-        code = ask_some(import, changes, &from, checks);
+        code = send_batch(import, changes, &from, checks);
     }
     return code;
 }
@@ -222,7 +222,7 @@ static int change_zone(struct import *import)
     size_t removed = 0;
     HM_EACH(import->changes.items, import->changes.count, change) {
         names += change->index == 0;
-        while (names - removed > HM_DNS_OWN_NAMES_MAX && removed < removals->count) {
+        while (names - removed > HM_DNS_STATIC_NAMES_MAX && removed < removals->count) {
             HM_APPEND(all.items, all.count) = removals->items[removed++];
         }
         HM_APPEND(all.items, all.count) = *change;
@@ -230,9 +230,9 @@ static int change_zone(struct import *import)
     while (removed < removals->count) {
         HM_APPEND(all.items, all.count) = removals->items[removed++];
     }
-    int code = ask_all(import, &import->changes, true);
+    int code = send_all_batches(import, &import->changes, true);
     if (code == EXIT_OK && !hm_cli_option(import->cli, DRY_RUN)) {
-        code = ask_all(import, &all, false);
+        code = send_all_batches(import, &all, false);
     }
     hm_free(all.items);
     return code;
@@ -241,27 +241,27 @@ static int change_zone(struct import *import)
 /* Raises the serial above the source's serial, so that existing secondaries accept the new zone. */
 static bool raise_serial(struct import *import)
 {
-    struct hm_dns_serial_ask ask = {.zone = hm_bytes_of_text(import->zone),
-                                    .serial = import->content.serial + 1,
-                                    .imported = true,
-                                    .timeout_ms = hm_cli_timeout_ms(import->cli)};
+    struct hm_dns_serial_request request = {.zone = hm_bytes_of_text(import->zone),
+                                            .serial = import->content.serial + 1,
+                                            .imported = true,
+                                            .timeout_ms = hm_cli_timeout_ms(import->cli)};
     HM_LOCAL(hm_buf, body);
     struct hm_cli_reply answer;
-    hm_dns_serial_ask_write(&ask, &body);
-    return hm_cli_request(import->cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms,
-                          &answer) == EXIT_OK;
+    hm_dns_serial_request_write(&request, &body);
+    return hm_cli_request(import->cli, HM_DNS_REQUEST_SERIAL, body.data, body.size,
+                          request.timeout_ms, &answer) == EXIT_OK;
 }
 
 /* ---- occluded records ---- */
 
 static bool find_after(void *context, const char *name, struct hm_arena *arena,
-                       struct hm_dns_own *out)
+                       struct hm_dns_static *out)
 {
     const struct import *import = context;
     const struct hm_dns_list_name key = {.name = hm_bytes_of_text(name)};
     const struct hm_dns_list_name *found = bsearch(&key, import->after.items, import->after.count,
                                                    sizeof key, hm_dns_compare_list_names);
-    return found && hm_dns_own_read(found->records, arena, out);
+    return found && hm_dns_static_read(found->records, arena, out);
 }
 
 /* Returns true if `name` is the target of an NS record. A linear scan suffices: this is called
@@ -272,11 +272,11 @@ static bool is_server(void *context, const struct hm_dns_name *name)
     bool found = false;
     for (size_t i = 0; i < import->after.count && !found; i++) {
         HM_LOCAL(hm_arena, arena);
-        struct hm_dns_own own;
-        const struct hm_dns_own_set *servers =
-            hm_dns_own_has(import->after.items[i].records, HM_DNS_NS) &&
-                    hm_dns_own_read(import->after.items[i].records, &arena, &own)
-                ? hm_dns_own_find(&own, HM_DNS_NS)
+        struct hm_dns_static own;
+        const struct hm_dns_static_set *servers =
+            hm_dns_static_has(import->after.items[i].records, HM_DNS_NS) &&
+                    hm_dns_static_read(import->after.items[i].records, &arena, &own)
+                ? hm_dns_static_find(&own, HM_DNS_NS)
                 : NULL;
         for (uint32_t j = 0; servers && j < servers->count; j++) {
             found = found || hm_bytes_equal(servers->rdata[j], hm_dns_name_bytes(name));
@@ -305,21 +305,24 @@ static int leave_out_hidden_cuts(struct import *import)
         struct hm_dns_list_name *name = &import->after.items[i];
         HM_LOCAL(hm_arena, arena);
         HM_LOCAL(hm_buf, value);
-        struct hm_dns_own own;
-        size_t told = import->hidden.size;
+        struct hm_dns_static own;
+        size_t reported = import->hidden.size;
         size_t from = 0;
-        if (hm_dns_own_has(name->records, HM_DNS_NS) &&
-            hm_dns_own_read(name->records, &arena, &own)) {
-            struct hm_dns_own servers = {.sets = {*hm_dns_own_find(&own, HM_DNS_NS)}, .count = 1};
-            hm_dns_own_write(&servers, &value);
-            struct hm_dns_list_name asked = {.name = name->name, .records = hm_buf_view(&value)};
-            code = ask_some(import, &(struct names){.items = &asked, .count = 1}, &from, true);
+        if (hm_dns_static_has(name->records, HM_DNS_NS) &&
+            hm_dns_static_read(name->records, &arena, &own)) {
+            struct hm_dns_static servers = {.sets = {*hm_dns_static_find(&own, HM_DNS_NS)},
+                                            .count = 1};
+            hm_dns_static_write(&servers, &value);
+            struct hm_dns_list_name requested = {.name = name->name,
+                                                 .records = hm_buf_view(&value)};
+            code =
+                send_batch(import, &(struct names){.items = &requested, .count = 1}, &from, true);
         }
-        if (import->hidden.size > told) {
-            import->hidden.size = told;
-            (void)hm_dns_own_remove(&own, HM_DNS_NS, (struct hm_bytes){0});
+        if (import->hidden.size > reported) {
+            import->hidden.size = reported;
+            (void)hm_dns_static_remove(&own, HM_DNS_NS, (struct hm_bytes){0});
             hm_buf_clear(&value);
-            hm_dns_own_write(&own, &value);
+            hm_dns_static_write(&own, &value);
             name->records = hm_arena_copy(&import->arena, hm_buf_view(&value));
         }
     }
@@ -337,10 +340,10 @@ static int find_occluded(struct import *import, const struct hm_dns_list_name *n
     int code = leave_out_hidden_cuts(import);
     for (size_t i = 0; i < count && code == EXIT_OK; i++) {
         HM_LOCAL(hm_arena, arena);
-        struct hm_dns_own own;
+        struct hm_dns_static own;
         struct hm_dns_name name;
         const char *text = hm_dns_text(&arena, names[i].name);
-        bool known = hm_dns_own_read(names[i].records, &arena, &own) &&
+        bool known = hm_dns_static_read(names[i].records, &arena, &own) &&
                      hm_dns_name_parse_in(text, &zone, &name) == HM_OK;
         for (uint32_t j = 0; known && j < own.count; j++) {
             HM_LOCAL(hm_buf, line);
@@ -354,7 +357,7 @@ static int find_occluded(struct import *import, const struct hm_dns_list_name *n
 
 /* ---- output ---- */
 
-static void tell_serial(struct import *import)
+static void print_serial(struct import *import)
 {
     uint32_t serial = import->content.serial;
     if (hm_cli_option(import->cli, DRY_RUN)) {
@@ -371,11 +374,11 @@ static void tell_serial(struct import *import)
     }
 }
 
-static void tell_left_out(struct import *import)
+static void print_omitted(struct import *import)
 {
     const struct hm_dns_content *content = &import->content;
     if (content->has_serial) {
-        tell_serial(import);
+        print_serial(import);
     }
     if (content->has_serial || content->apex_ns || content->signatures) {
         hm_cli_print(
@@ -417,7 +420,7 @@ static void tell_left_out(struct import *import)
     }
 }
 
-static void say_hidden(struct import *import, bool json)
+static void print_shadowed(struct import *import, bool json)
 {
     static const char of_cluster[] = " of the cluster, which generates ";
     struct hm_bytes rest = hm_buf_view(&import->hidden);
@@ -440,7 +443,7 @@ static void say_hidden(struct import *import, bool json)
     }
 }
 
-static void tell_import(struct import *import)
+static void print_import(struct import *import)
 {
     struct hm_cli *cli = import->cli;
     const struct hm_dns_content *content = &import->content;
@@ -448,9 +451,9 @@ static void tell_import(struct import *import)
     size_t removed = import->removals.count;
     bool dry = hm_cli_option(cli, DRY_RUN);
     hm_cli_json_object(cli, NULL);
-    tell_left_out(import);
+    print_omitted(import);
     hm_cli_json_array(cli, "not_served");
-    say_hidden(import, true);
+    print_shadowed(import, true);
     hm_cli_json_close(cli);
     hm_cli_print(cli, "Zone %s: %zu names %s, %zu removed, %zu unchanged.", import->zone, written,
                  dry ? "would be written" : "written", removed, import->unchanged);
@@ -471,13 +474,13 @@ static void tell_import(struct import *import)
 
 /* ---- the command ---- */
 
-static int transfer(struct import *import, const char *source, const struct hm_addr *server,
-                    struct hm_conf_errors *errors)
+static int transfer_zone(struct import *import, const char *source, const struct hm_addr *server,
+                         struct hm_conf_errors *errors)
 {
     struct hm_dns_axfr axfr = {.zone = import->content.zone,
                                .server = source,
                                .context = &import->content,
-                               .take = hm_dns_content_take};
+                               .deliver = hm_dns_content_add_record};
     const char *word = hm_cli_option(import->cli, TSIG);
     if (word) {
         struct hm_dns_tsig_key key = {0};
@@ -498,10 +501,11 @@ static int transfer(struct import *import, const char *source, const struct hm_a
 static int read_source(struct import *import, const char *source, struct hm_conf_errors *errors)
 {
     struct hm_addr server;
-    struct hm_dns_file_reader reader = {
-        .context = &import->content, .open = hm_dns_file_open, .take = hm_dns_content_take};
+    struct hm_dns_file_reader reader = {.context = &import->content,
+                                        .open = hm_dns_file_open,
+                                        .deliver = hm_dns_content_add_record};
     if (hm_addr_parse(source, HM_DNS_PORT, &server)) {
-        return transfer(import, source, &server, errors);
+        return transfer_zone(import, source, &server, errors);
     }
     if (hm_cli_option(import->cli, TSIG)) {
         return hm_cli_usage_error(import->cli,
@@ -547,14 +551,14 @@ static void add_replaced(struct import *import, const struct hm_dns_list_name *a
                          struct hm_bytes configured)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_own own, later;
-    if (!hm_dns_own_read(configured, &arena, &own) ||
-        !hm_dns_own_read(added->records, &arena, &later)) {
+    struct hm_dns_static own, later;
+    if (!hm_dns_static_read(configured, &arena, &own) ||
+        !hm_dns_static_read(added->records, &arena, &later)) {
         return;
     }
-    hm_dns_own_merge(&own, &later);
+    hm_dns_static_merge(&own, &later);
     for (uint32_t i = 0; i < later.count; i++) {
-        const struct hm_dns_own_set *set = hm_dns_own_find(&own, later.sets[i].type);
+        const struct hm_dns_static_set *set = hm_dns_static_find(&own, later.sets[i].type);
         bool adds_up = set && set->type == HM_DNS_NS && hm_text_is(added->name, "@");
         if (!adds_up && (!set || set->rdata != later.sets[i].rdata)) {
             HM_LOCAL(hm_buf, line);
@@ -569,7 +573,7 @@ static void add_replaced(struct import *import, const struct hm_dns_list_name *a
 
 /* Collects a name, including names with records from the configuration, which arrive directly
  * after the same name's other static records. Skips GIP addresses, which are never overridden. */
-static void take_any_name(void *context, const struct hm_dns_list_name *name)
+static void collect_any_name(void *context, const struct hm_dns_list_name *name)
 {
     struct import *import = context;
     bool configured;
@@ -590,15 +594,15 @@ int hm_dns_command_hidden(struct hm_cli *cli, const char *zone)
 {
     struct import import = {.cli = cli};
     memcpy(import.zone, zone, strlen(zone) + 1);
-    int code = hm_dns_command_names(cli, zone, take_any_name, &import);
-    code = code == EXIT_OK ? ask_all(&import, &import.there, true) : code;
+    int code = hm_dns_command_names(cli, zone, collect_any_name, &import);
+    code = code == EXIT_OK ? send_all_batches(&import, &import.there, true) : code;
     if (code == EXIT_OK && import.there.count) {
         for (size_t i = 0; i < import.there.count; i++) {
-            count(&import, import.there.items[i].name, import.there.items[i].records);
+            count_changes(&import, import.there.items[i].name, import.there.items[i].records);
         }
         HM_SORT(import.after.items, import.after.count, hm_dns_compare_list_names);
         code = find_occluded(&import, import.there.items, import.there.count);
-        say_hidden(&import, false);
+        print_shadowed(&import, false);
     }
     end_import(&import);
     return code;
@@ -612,7 +616,7 @@ static int run_import(struct hm_cli *cli)
     }
     int code = read_content(&import);
     if (code == EXIT_OK) {
-        code = hm_dns_command_names(cli, import.zone, take_name, &import);
+        code = hm_dns_command_names(cli, import.zone, collect_name, &import);
     }
     if (code == EXIT_OK) {
         code = find_changes(&import);
@@ -626,7 +630,7 @@ static int run_import(struct hm_cli *cli)
         import.index = index;
     }
     if (code == EXIT_OK) {
-        tell_import(&import);
+        print_import(&import);
     }
     end_import(&import);
     return code;

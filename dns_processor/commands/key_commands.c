@@ -31,22 +31,23 @@ static bool read_name(struct hm_cli *cli, const char *word, char out[HM_DNS_NAME
     return true;
 }
 
-static int ask_node(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_cli_reply *answer)
+static int query_node(struct hm_cli *cli, struct hm_dns_key_request *request,
+                      struct hm_cli_reply *answer)
 {
     HM_LOCAL(hm_buf, body);
     uint32_t timeout_ms = hm_cli_timeout_ms(cli);
-    bool changes = ask->action == HM_DNS_KEY_ADD || ask->action == HM_DNS_KEY_REMOVE;
-    ask->timeout_ms = timeout_ms;
+    bool changes = request->action == HM_DNS_KEY_ADD || request->action == HM_DNS_KEY_REMOVE;
+    request->timeout_ms = timeout_ms;
     hm_buf_reserve(&body,
                    FILE_BYTES_MAX + HM_DNS_NAME_TEXT_BYTES); /* avoid stray copies of the secret */
-    hm_dns_key_ask_write(ask, &body);
-    int code =
-        hm_cli_request(cli, HM_DNS_ASK_KEY, body.data, body.size, changes ? timeout_ms : 0, answer);
+    hm_dns_key_request_write(request, &body);
+    int code = hm_cli_request(cli, HM_DNS_REQUEST_KEY, body.data, body.size,
+                              changes ? timeout_ms : 0, answer);
     sodium_memzero(body.data, body.size);
     return code;
 }
 
-static void tell_change(struct hm_cli *cli, const char *name, const char *change, uint64_t index)
+static void print_change(struct hm_cli *cli, const char *name, const char *change, uint64_t index)
 {
     hm_cli_print(cli, "key %s %s, committed (log index %llu)", name, change,
                  (unsigned long long)index);
@@ -92,7 +93,7 @@ static int run_add(struct hm_cli *cli)
 {
     char name[HM_DNS_NAME_TEXT_BYTES];
     uint8_t secret[HM_DNS_TSIG_SECRET_MAX];
-    struct hm_dns_key_ask ask = {.action = HM_DNS_KEY_ADD};
+    struct hm_dns_key_request request = {.action = HM_DNS_KEY_ADD};
     struct hm_cli_reply answer;
     const char *algorithm = hm_cli_option(cli, KEY_ALGORITHM);
     const char *path = hm_cli_option(cli, KEY_SECRET);
@@ -106,15 +107,15 @@ static int run_add(struct hm_cli *cli)
             cli, "invalid algorithm '%s': expected hmac-sha256, hmac-sha384 or hmac-sha512",
             algorithm);
     }
-    ask.name = hm_bytes_of_text(name);
-    ask.algorithm = (uint8_t)number;
-    ask.secret = (struct hm_bytes){secret, path ? read_secret(cli, path, secret, &code) : 0};
+    request.name = hm_bytes_of_text(name);
+    request.algorithm = (uint8_t)number;
+    request.secret = (struct hm_bytes){secret, path ? read_secret(cli, path, secret, &code) : 0};
     if (code == EXIT_OK) {
-        code = ask_node(cli, &ask, &answer);
+        code = query_node(cli, &request, &answer);
     }
     sodium_memzero(secret, sizeof secret);
     if (code == EXIT_OK) {
-        tell_change(cli, name, "added", answer.index);
+        print_change(cli, name, "added", answer.index);
     }
     return code;
 }
@@ -146,16 +147,16 @@ const struct hm_cli_command hm_dns_command_key_add = {
 static int run_remove(struct hm_cli *cli)
 {
     char name[HM_DNS_NAME_TEXT_BYTES];
-    struct hm_dns_key_ask ask = {.action = HM_DNS_KEY_REMOVE};
+    struct hm_dns_key_request request = {.action = HM_DNS_KEY_REMOVE};
     struct hm_cli_reply answer;
     if (!read_name(cli, hm_cli_arg(cli, 0), name)) {
         return EXIT_USAGE;
     }
-    ask.name = hm_bytes_of_text(name);
-    ask.force = hm_cli_option(cli, KEY_FORCE);
-    int code = ask_node(cli, &ask, &answer);
+    request.name = hm_bytes_of_text(name);
+    request.force = hm_cli_option(cli, KEY_FORCE);
+    int code = query_node(cli, &request, &answer);
     if (code == EXIT_OK) {
-        tell_change(cli, name, "removed", answer.index);
+        print_change(cli, name, "removed", answer.index);
     }
     return code;
 }
@@ -180,11 +181,11 @@ const struct hm_cli_command hm_dns_command_key_remove = {
 /* ---- list and export ---- */
 
 /* Gets keys from the node; the items are in `arena`. */
-static int ask_keys(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_arena *arena,
-                    struct hm_dns_key_items *out)
+static int request_keys(struct hm_cli *cli, struct hm_dns_key_request *request,
+                        struct hm_arena *arena, struct hm_dns_key_items *out)
 {
     struct hm_cli_reply answer;
-    int code = ask_node(cli, ask, &answer);
+    int code = query_node(cli, request, &answer);
     bool read = code == EXIT_OK &&
                 hm_dns_key_items_read((struct hm_bytes){answer.body, answer.size}, arena, out);
     for (uint32_t i = 0; read && i < out->items_count; i++) {
@@ -203,7 +204,8 @@ static int run_list(struct hm_cli *cli)
     static const char *const headings[] = {"KEY", "ALGORITHM", "COMMITTED", NULL};
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_key_items list;
-    int code = ask_keys(cli, &(struct hm_dns_key_ask){.action = HM_DNS_KEY_LIST}, &arena, &list);
+    int code =
+        request_keys(cli, &(struct hm_dns_key_request){.action = HM_DNS_KEY_LIST}, &arena, &list);
     hm_cli_table(cli, headings);
     hm_cli_json_array(cli, NULL);
     for (uint32_t i = 0; code == EXIT_OK && i < list.items_count; i++) {
@@ -246,8 +248,8 @@ static const struct {
 
 #define FORMATS HM_COUNT(formats)
 
-static void tell_key(struct hm_cli *cli, size_t format, const char *name,
-                     const struct hm_dns_key_item *item)
+static void print_key(struct hm_cli *cli, size_t format, const char *name,
+                      const struct hm_dns_key_item *item)
 {
     char secret[SECRET_TEXT];
     const char *algorithm = hm_dns_tsig_algorithm_text(item->algorithm);
@@ -272,9 +274,9 @@ static void tell_key(struct hm_cli *cli, size_t format, const char *name,
 static int show_key(struct hm_cli *cli, const char *name, struct hm_arena *arena,
                     struct hm_dns_key_item **item)
 {
-    struct hm_dns_key_ask ask = {.action = HM_DNS_KEY_SHOW, .name = hm_bytes_of_text(name)};
+    struct hm_dns_key_request request = {.action = HM_DNS_KEY_SHOW, .name = hm_bytes_of_text(name)};
     struct hm_dns_key_items list;
-    int code = ask_keys(cli, &ask, arena, &list);
+    int code = request_keys(cli, &request, arena, &list);
     *item = code == EXIT_OK ? list.items : NULL;
     if (code == EXIT_OK && list.items_count == 0) {
         code = hm_cli_error(cli, HM_NOT_FOUND,
@@ -329,7 +331,7 @@ static int run_export(struct hm_cli *cli)
     }
     int code = show_key(cli, name, &arena, &item);
     if (code == EXIT_OK) {
-        tell_key(cli, chosen, name, item);
+        print_key(cli, chosen, name, item);
     }
     return code;
 }

@@ -15,7 +15,7 @@ static void put_text(struct hm_cli *cli, const json_t *object, const char *key)
     hm_cli_json_text(cli, key, text, strlen(text));
 }
 
-static void tell_records(struct hm_cli *cli, const json_t *answer)
+static void print_records(struct hm_cli *cli, const json_t *answer)
 {
     const json_t *records = json_object_get(answer, "records");
     put_text(cli, answer, "code");
@@ -34,7 +34,7 @@ static void tell_records(struct hm_cli *cli, const json_t *answer)
 
 /* Adds the zone's tag filter to the JSON output, and appends a human-readable description to
  * `out`. */
-static void tell_shown(struct hm_cli *cli, const json_t *answer, struct hm_buf *out)
+static void print_tag_filter(struct hm_cli *cli, const json_t *answer, struct hm_buf *out)
 {
     const json_t *tags = json_object_get(answer, "shown_tags");
     if (!json_is_array(tags)) {
@@ -49,7 +49,7 @@ static void tell_shown(struct hm_cli *cli, const json_t *answer, struct hm_buf *
     }
 }
 
-static void tell_source(struct hm_cli *cli, const json_t *answer)
+static void print_source(struct hm_cli *cli, const json_t *answer)
 {
     const char *zone = hm_json_text_at(answer, "zone");
     const char *holder = hm_json_text_at(answer, "holder");
@@ -60,7 +60,7 @@ static void tell_source(struct hm_cli *cli, const json_t *answer)
     put_text(cli, answer, "holder");
     put_text(cli, answer, "records_of");
     put_text(cli, answer, "service");
-    tell_shown(cli, answer, &shown);
+    print_tag_filter(cli, answer, &shown);
     if (!*zone) {
         hm_cli_print(cli, "source: none, the name is not in any zone of the cluster");
     } else if (strcmp(holder, "none") == 0) {
@@ -83,7 +83,7 @@ static void tell_source(struct hm_cli *cli, const json_t *answer)
     }
 }
 
-static void tell_instances(struct hm_cli *cli, const json_t *answer)
+static void print_instances(struct hm_cli *cli, const json_t *answer)
 {
     static const char *const headings[] = {"HOST", "ADDRESS", "RETURNED", "REASON", NULL};
     const json_t *instances = json_object_get(answer, "instances");
@@ -101,7 +101,8 @@ static void tell_instances(struct hm_cli *cli, const json_t *answer)
     }
 }
 
-int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *type, json_t **told)
+int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *type,
+                           json_t **reported)
 {
     struct hm_cli_reply answer;
     json_auto_t *ask = json_pack("{s:s, s:s}", "name", name, "type", type);
@@ -109,24 +110,24 @@ int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *typ
     if (!text) {
         return hm_cli_usage_error(cli, "NAME and TYPE must be valid UTF-8");
     }
-    int code = hm_cli_request(cli, HM_DNS_ASK_WHY, text, strlen(text), 0, &answer);
-    *told = code ? NULL : json_loadb((const char *)answer.body, answer.size, 0, NULL);
+    int code = hm_cli_request(cli, HM_DNS_REQUEST_WHY, text, strlen(text), 0, &answer);
+    *reported = code ? NULL : json_loadb((const char *)answer.body, answer.size, 0, NULL);
     return code;
 }
 
 static int run_query(struct hm_cli *cli)
 {
-    json_auto_t *told = NULL;
+    json_auto_t *reported = NULL;
     const char *type = hm_cli_arg(cli, 1);
-    int code = hm_dns_command_explain(cli, hm_cli_arg(cli, 0), type ? type : "A", &told);
+    int code = hm_dns_command_explain(cli, hm_cli_arg(cli, 0), type ? type : "A", &reported);
     if (code != 0) {
         return code;
     }
     hm_cli_json_object(cli, NULL);
-    tell_records(cli, told);
+    print_records(cli, reported);
     if (hm_cli_option(cli, KEY_TRACE)) {
-        tell_source(cli, told);
-        tell_instances(cli, told);
+        print_source(cli, reported);
+        print_instances(cli, reported);
     }
     hm_cli_json_close(cli);
     return code;

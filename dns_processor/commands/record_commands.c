@@ -18,22 +18,22 @@
 
 /* Parses the optional TYPE and DATA arguments, starting at index `place`. */
 static enum hm_status read_record(struct hm_cli *cli, const char *zone, size_t place,
-                                  struct hm_dns_edit_ask *ask, struct hm_buf *rdata,
+                                  struct hm_dns_edit_request *request, struct hm_buf *rdata,
                                   struct hm_buf *error)
 {
     const char *type = hm_cli_arg(cli, place);
     const char *data;
-    enum hm_status status = type ? hm_dns_text_type(type, &ask->type, error) : HM_OK;
+    enum hm_status status = type ? hm_dns_text_type(type, &request->type, error) : HM_OK;
     while (status == HM_OK && (data = hm_cli_arg(cli, ++place))) {
         HM_LOCAL(hm_buf, one);
         status = hm_dns_text_read(zone, type, data, &one, error);
-        if (ask->kind == HM_DNS_EDIT_SET) {
+        if (request->kind == HM_DNS_EDIT_SET) {
             hm_wire_put_bytes(rdata, hm_buf_view(&one));
         } else {
             hm_buf_append(rdata, one.data, one.size);
         }
     }
-    ask->rdata = hm_buf_view(rdata);
+    request->rdata = hm_buf_view(rdata);
     return status;
 }
 
@@ -43,15 +43,15 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
 {
     struct hm_dns_name name;
     uint16_t at;
-    json_auto_t *told = NULL;
-    if (!hm_dns_own_finds_addresses(type, &at) && type != HM_DNS_CNAME) {
+    json_auto_t *reported = NULL;
+    if (!hm_dns_static_finds_addresses(type, &at) && type != HM_DNS_CNAME) {
         return;
     }
     name.size = (uint8_t)(rdata.size - at);
     memcpy(name.wire, rdata.data + at, name.size);
     const char *text = HM_DNS_NAME_TEXT(&name);
-    if (hm_dns_command_explain(cli, text, "A", &told) == EXIT_OK &&
-        strcmp(hm_json_text_at(told, "code"), "NXDOMAIN") == 0) {
+    if (hm_dns_command_explain(cli, text, "A", &reported) == EXIT_OK &&
+        strcmp(hm_json_text_at(reported, "code"), "NXDOMAIN") == 0) {
         hm_cli_print(cli,
                      "Warning: the target %s does not exist yet. The target must be a name, not an "
                      "IP address.",
@@ -73,7 +73,7 @@ void hm_dns_command_warn_of_forwarders(struct hm_cli *cli, const char *zone, siz
 
 /* Warns about the targets of the records that `add` or `set` has committed. */
 static void warn_of_targets(struct hm_cli *cli, const char *zone, const char *name,
-                            const struct hm_dns_edit_ask *ask)
+                            const struct hm_dns_edit_request *request)
 {
     struct hm_dns_name apex, owner;
     if (hm_dns_name_parse(zone, &apex) != HM_OK ||
@@ -81,18 +81,19 @@ static void warn_of_targets(struct hm_cli *cli, const char *zone, const char *na
         return;
     }
     size_t leaving = 0;
-    struct hm_reader in = hm_reader_of(ask->rdata);
+    struct hm_reader in = hm_reader_of(request->rdata);
     while (hm_reader_left(&in)) {
-        struct hm_bytes rdata = ask->kind == HM_DNS_EDIT_SET ? hm_wire_get_sized(&in, UINT16_MAX)
-                                                             : hm_get_bytes(&in, ask->rdata.size);
-        warn_of_nothing(cli, ask->type, rdata);
-        leaving += hm_dns_own_leaves_zone(&apex, &owner, ask->type, rdata);
+        struct hm_bytes rdata = request->kind == HM_DNS_EDIT_SET
+                                    ? hm_wire_get_sized(&in, UINT16_MAX)
+                                    : hm_get_bytes(&in, request->rdata.size);
+        warn_of_nothing(cli, request->type, rdata);
+        leaving += hm_dns_static_leaves_zone(&apex, &owner, request->type, rdata);
     }
     hm_dns_command_warn_of_forwarders(cli, zone, leaving);
 }
 
 /* Sends the request. The arguments from `place` on are TYPE and DATA. */
-static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *ask)
+static int request_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_request *request)
 {
     char zone[HM_DOMAIN_MAX + 1];
     if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
@@ -104,15 +105,17 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
     struct hm_cli_reply answer;
     int code;
     const char *name = hm_cli_arg(cli, 1);
-    enum hm_status status = read_record(cli, zone, place, ask, &rdata, &error);
+    enum hm_status status = read_record(cli, zone, place, request, &rdata, &error);
     if (status != HM_OK) {
         code = hm_cli_usage_error(cli, "%.*s", HM_TEXT(error));
     } else {
-        ask->zone = hm_bytes_of_text(zone);
-        ask->name = (struct hm_bytes){(const uint8_t *)name, strnlen(name, HM_WIRE_TEXT_BYTES_MAX)};
-        ask->timeout_ms = hm_cli_timeout_ms(cli);
-        hm_dns_edit_ask_write(ask, &body);
-        code = hm_cli_request(cli, HM_DNS_ASK_EDIT, body.data, body.size, ask->timeout_ms, &answer);
+        request->zone = hm_bytes_of_text(zone);
+        request->name =
+            (struct hm_bytes){(const uint8_t *)name, strnlen(name, HM_WIRE_TEXT_BYTES_MAX)};
+        request->timeout_ms = hm_cli_timeout_ms(cli);
+        hm_dns_edit_request_write(request, &body);
+        code = hm_cli_request(cli, HM_DNS_REQUEST_EDIT, body.data, body.size, request->timeout_ms,
+                              &answer);
     }
     if (code == EXIT_OK) {
         hm_cli_print(cli, "%s in zone %s: committed (log index %llu)", name, zone,
@@ -123,27 +126,27 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
         hm_cli_json_number(cli, "index", answer.index);
         hm_cli_json_close(cli);
     }
-    if (code == EXIT_OK && ask->kind != HM_DNS_EDIT_REMOVE) {
-        warn_of_targets(cli, zone, name, ask);
+    if (code == EXIT_OK && request->kind != HM_DNS_EDIT_REMOVE) {
+        warn_of_targets(cli, zone, name, request);
     }
     return code;
 }
 
 /* NAME TTL TYPE DATA.. */
-static int ask_records(struct hm_cli *cli, uint8_t kind)
+static int request_record_edit(struct hm_cli *cli, uint8_t kind)
 {
-    struct hm_dns_edit_ask ask = {.kind = kind};
-    if (!hm_dns_own_read_ttl(hm_cli_arg(cli, 2), &ask.ttl)) {
+    struct hm_dns_edit_request request = {.kind = kind};
+    if (!hm_dns_static_read_ttl(hm_cli_arg(cli, 2), &request.ttl)) {
         return hm_cli_usage_error(
             cli, "invalid TTL '%s': expected a duration of up to one week, such as 3600 or 1h",
             hm_cli_arg(cli, 2));
     }
-    return ask_edit(cli, 3, &ask);
+    return request_edit(cli, 3, &request);
 }
 
 static int run_add(struct hm_cli *cli)
 {
-    return ask_records(cli, HM_DNS_EDIT_ADD);
+    return request_record_edit(cli, HM_DNS_EDIT_ADD);
 }
 
 const struct hm_cli_command hm_dns_command_add = {
@@ -162,7 +165,7 @@ const struct hm_cli_command hm_dns_command_add = {
 
 static int run_set(struct hm_cli *cli)
 {
-    return ask_records(cli, HM_DNS_EDIT_SET);
+    return request_record_edit(cli, HM_DNS_EDIT_SET);
 }
 
 const struct hm_cli_command hm_dns_command_set = {
@@ -179,7 +182,7 @@ const struct hm_cli_command hm_dns_command_set = {
 
 static int run_remove(struct hm_cli *cli)
 {
-    return ask_edit(cli, 2, &(struct hm_dns_edit_ask){.kind = HM_DNS_EDIT_REMOVE});
+    return request_edit(cli, 2, &(struct hm_dns_edit_request){.kind = HM_DNS_EDIT_REMOVE});
 }
 
 const struct hm_cli_command hm_dns_command_remove = {
@@ -203,7 +206,7 @@ struct hm_bytes hm_dns_command_item_name(const struct hm_dns_list_name *item, bo
     const uint8_t *mark = name.size ? memmem(name.data, name.size, HM_DNS_LIST_ROLE, size) : NULL;
     if (!mark) {
         *role = (struct hm_bytes){0};
-        return hm_dns_own_tail(name, configured);
+        return hm_dns_static_tail(name, configured);
     }
     size_t name_size = (size_t)(mark - name.data);
     *configured = true;
@@ -212,7 +215,7 @@ struct hm_bytes hm_dns_command_item_name(const struct hm_dns_list_name *item, bo
 }
 
 static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
-                       const struct hm_dns_own_set *set, struct hm_bytes rdata)
+                       const struct hm_dns_static_set *set, struct hm_bytes rdata)
 {
     HM_LOCAL(hm_buf, data);
     bool file;
@@ -242,8 +245,8 @@ static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
 static void put_name(void *cli, const struct hm_dns_list_name *name)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_own own;
-    bool read = hm_dns_own_read(name->records, &arena, &own);
+    struct hm_dns_static own;
+    bool read = hm_dns_static_read(name->records, &arena, &own);
     for (uint32_t i = 0; read && i < own.count; i++) {
         for (uint32_t j = 0; j < own.sets[i].count; j++) {
             put_record(cli, name, &own.sets[i], own.sets[i].rdata[j]);
@@ -262,9 +265,9 @@ int hm_dns_command_names(struct hm_cli *cli, const char *zone,
         HM_LOCAL(hm_arena, arena);
         HM_LOCAL(hm_buf, ask);
         struct hm_cli_reply answer;
-        hm_dns_names_ask_write(
-            &(struct hm_dns_names_ask){hm_bytes_of_text(zone), hm_buf_view(&after)}, &ask);
-        code = hm_cli_request(cli, HM_DNS_ASK_RECORDS, ask.data, ask.size, 0, &answer);
+        hm_dns_names_request_write(
+            &(struct hm_dns_names_request){hm_bytes_of_text(zone), hm_buf_view(&after)}, &ask);
+        code = hm_cli_request(cli, HM_DNS_REQUEST_RECORDS, ask.data, ask.size, 0, &answer);
         names = (struct hm_dns_names){0};
         if (code == EXIT_OK &&
             !hm_dns_names_read((struct hm_bytes){answer.body, answer.size}, &arena, &names)) {

@@ -15,26 +15,27 @@ static bool read_serial(const char *word, uint32_t *out)
 static int run_serial(struct hm_cli *cli)
 {
     char zone[HM_DOMAIN_MAX + 1];
-    struct hm_dns_serial_ask ask = {.timeout_ms = hm_cli_timeout_ms(cli)};
+    struct hm_dns_serial_request request = {.timeout_ms = hm_cli_timeout_ms(cli)};
     HM_LOCAL(hm_buf, body);
     struct hm_cli_reply answer;
     if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
         return EXIT_USAGE;
     }
-    if (!read_serial(hm_cli_arg(cli, 1), &ask.serial)) {
+    if (!read_serial(hm_cli_arg(cli, 1), &request.serial)) {
         return hm_cli_usage_error(cli, "invalid serial '%s': expected a number up to %u",
                                   hm_cli_arg(cli, 1), UINT32_MAX);
     }
-    ask.zone = hm_bytes_of_text(zone);
-    hm_dns_serial_ask_write(&ask, &body);
-    int code =
-        hm_cli_request(cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms, &answer);
+    request.zone = hm_bytes_of_text(zone);
+    hm_dns_serial_request_write(&request, &body);
+    int code = hm_cli_request(cli, HM_DNS_REQUEST_SERIAL, body.data, body.size, request.timeout_ms,
+                              &answer);
     if (code == EXIT_OK) {
         hm_cli_print(cli, "%s now has serial %u or higher: committed (log index %llu)", zone,
-                     ask.serial, (unsigned long long)answer.index);
+                     request.serial, (unsigned long long)answer.index);
         hm_dns_command_json(cli, NULL,
                             json_pack("{s:s, s:I, s:I}", "zone", zone, "serial",
-                                      (json_int_t)ask.serial, "index", (json_int_t)answer.index));
+                                      (json_int_t)request.serial, "index",
+                                      (json_int_t)answer.index));
     }
     return code;
 }

@@ -45,7 +45,7 @@ static bool read_file(struct hm_cli *cli, const char *path, const char *end,
 }
 
 /* Decodes base64 up to the end of a line. Returns the number of bytes; 0: it is invalid. */
-static size_t decode(const char *text, uint8_t *out, size_t most)
+static size_t decode_base64_line(const char *text, uint8_t *out, size_t most)
 {
     size_t size = 0;
     return sodium_base642bin(out, most, text, strcspn(text, "\r\n;"), " \t", &size, NULL,
@@ -107,7 +107,9 @@ size_t hm_dns_command_signing_key(struct hm_cli *cli, const char *path,
     if (read_file(cli, path, ".private", text, code)) {
         const uint8_t *public_key = dnskey.data + HM_DNSSEC_PUBLIC_AT;
         const char *secret = strstr(text, "PrivateKey:");
-        size = secret ? decode(secret + strlen("PrivateKey:"), out, HM_DNSSEC_SEED_BYTES) : 0;
+        size = secret
+                   ? decode_base64_line(secret + strlen("PrivateKey:"), out, HM_DNSSEC_SEED_BYTES)
+                   : 0;
         struct hm_dnssec_key key = {0};
         if (size == HM_DNSSEC_SEED_BYTES && is_p256) {
             memcpy(out + size, public_key, public_size);

@@ -6,12 +6,13 @@
 /* Exceeds the idle timeout for a primary. */
 #define WAIT_MS 15000u
 
-static int ask_about(struct hm_cli *cli, uint32_t number, const char *says)
+static int request_zone_operation(struct hm_cli *cli, uint32_t number, const char *says)
 {
     char zone[HM_DOMAIN_MAX + 1];
     struct hm_cli_reply answer;
-    int code = hm_dns_command_ask(
-        cli, number, (struct hm_dns_forget_ask){.now = true, .timeout_ms = WAIT_MS}, zone, &answer);
+    int code = hm_dns_command_request(
+        cli, number, (struct hm_dns_zone_operation){.now = true, .timeout_ms = WAIT_MS}, zone,
+        &answer);
     if (code == EXIT_OK) {
         hm_cli_print(cli, "%s%s", says, answer.reason);
         hm_dns_command_json(cli, NULL,
@@ -22,12 +23,12 @@ static int ask_about(struct hm_cli *cli, uint32_t number, const char *says)
 
 static int run_transfer(struct hm_cli *cli)
 {
-    return ask_about(cli, HM_DNS_ASK_TRANSFER, "");
+    return request_zone_operation(cli, HM_DNS_REQUEST_TRANSFER, "");
 }
 
 static int run_notify(struct hm_cli *cli)
 {
-    return ask_about(cli, HM_DNS_ASK_NOTIFY, "notified: ");
+    return request_zone_operation(cli, HM_DNS_REQUEST_NOTIFY, "notified: ");
 }
 
 const struct hm_cli_command hm_dns_command_transfer = {

@@ -45,16 +45,16 @@ static int compare_states(const void *a, const void *b)
 }
 
 /* Fetches the transfer status of all zones, sorted by zone and node. Returns the exit code. */
-static int ask_transfers(struct hm_cli *cli, json_t **transfers)
+static int fetch_transfers(struct hm_cli *cli, json_t **transfers)
 {
     struct hm_cli_reply answer;
     int code = hm_cli_request(cli, HM_DNS_REQUEST_TRANSFERS, NULL, 0, 0, &answer);
-    json_auto_t *told =
+    json_auto_t *reported =
         code == EXIT_OK ? json_loadb((const char *)answer.body, answer.size, 0, NULL) : NULL;
-    size_t count = json_array_size(told);
+    size_t count = json_array_size(reported);
     HM_AUTO_FREE json_t **entries = hm_alloc(count + 1, sizeof(json_t *));
     for (size_t i = 0; i < count; i++) {
-        entries[i] = json_array_get(told, i);
+        entries[i] = json_array_get(reported, i);
     }
     HM_SORT(entries, count, compare_states);
     *transfers = json_array();
@@ -112,9 +112,9 @@ static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *t
     json_t *entry;
     json_array_foreach(transfers, i, entry) {
         if (is_of(entry, zone)) {
-            json_t *told = json_copy(entry);
-            (void)json_object_del(told, "of");
-            json_array_append_new(all, told);
+            json_t *reported = json_copy(entry);
+            (void)json_object_del(reported, "of");
+            json_array_append_new(all, reported);
         }
     }
     return json_array_size(all) ? json_incref(all) : NULL;
@@ -124,10 +124,10 @@ static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *t
 
 /* Fetches the serial, name count and age of the zones on the page that `ask` selects. Returns
  * NULL if the request fails. */
-static json_t *ask_content(struct hm_cli *cli, const struct hm_buf *ask)
+static json_t *fetch_content(struct hm_cli *cli, const struct hm_buf *ask)
 {
     struct hm_cli_reply answer;
-    return hm_cli_request(cli, HM_DNS_ASK_CONTENT, ask->data, ask->size, 0, &answer) == EXIT_OK
+    return hm_cli_request(cli, HM_DNS_REQUEST_CONTENT, ask->data, ask->size, 0, &answer) == EXIT_OK
                ? json_loadb((const char *)answer.body, answer.size, 0, NULL)
                : NULL;
 }
@@ -180,16 +180,16 @@ static int run_zones(struct hm_cli *cli)
     HM_LOCAL(hm_buf, after);
     struct hm_dns_list list = {.more = true};
     json_auto_t *transfers = NULL;
-    int code = ask_transfers(cli, &transfers);
+    int code = fetch_transfers(cli, &transfers);
     hm_cli_table(cli, headings);
     hm_cli_json_array(cli, NULL);
     while (code == EXIT_OK && list.more) {
         HM_LOCAL(hm_arena, arena);
         HM_LOCAL(hm_buf, ask);
         struct hm_cli_reply answer;
-        hm_dns_zones_ask_write(&(struct hm_dns_zones_ask){hm_buf_view(&after)}, &ask);
-        json_auto_t *contents = ask_content(cli, &ask);
-        code = hm_cli_request(cli, HM_DNS_ASK_ZONES, ask.data, ask.size, 0, &answer);
+        hm_dns_zones_request_write(&(struct hm_dns_zones_request){hm_buf_view(&after)}, &ask);
+        json_auto_t *contents = fetch_content(cli, &ask);
+        code = hm_cli_request(cli, HM_DNS_REQUEST_ZONES, ask.data, ask.size, 0, &answer);
         list = (struct hm_dns_list){0};
         if (code == EXIT_OK &&
             !hm_dns_list_read((struct hm_bytes){answer.body, answer.size}, &arena, &list)) {
@@ -256,15 +256,15 @@ void hm_dns_command_json(struct hm_cli *cli, const char *key, json_t *json)
     json_decref(json);
 }
 
-int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget_ask ask,
-                       char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer)
+int hm_dns_command_request(struct hm_cli *cli, uint32_t number, struct hm_dns_zone_operation ask,
+                           char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer)
 {
     HM_LOCAL(hm_buf, body);
     if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
         return EXIT_USAGE;
     }
     ask.zone = hm_bytes_of_text(zone);
-    hm_dns_forget_ask_write(&ask, &body);
+    hm_dns_zone_operation_write(&ask, &body);
     return hm_cli_request(cli, number, body.data, body.size, ask.timeout_ms, answer);
 }
 
@@ -272,16 +272,16 @@ static int run_forget(struct hm_cli *cli)
 {
     char zone[HM_DOMAIN_MAX + 1];
     struct hm_cli_reply answer;
-    struct hm_dns_forget_ask now = {.now = true, .timeout_ms = hm_cli_timeout_ms(cli)};
-    int code =
-        hm_dns_command_ask(cli, HM_DNS_ASK_FORGET, (struct hm_dns_forget_ask){0}, zone, &answer);
+    struct hm_dns_zone_operation now = {.now = true, .timeout_ms = hm_cli_timeout_ms(cli)};
+    int code = hm_dns_command_request(cli, HM_DNS_REQUEST_FORGET, (struct hm_dns_zone_operation){0},
+                                      zone, &answer);
     if (code != EXIT_OK) {
         return code;
     }
     if (!hm_cli_confirm(cli, answer.reason)) {
         return EXIT_FAILED;
     }
-    code = hm_dns_command_ask(cli, HM_DNS_ASK_FORGET, now, zone, &answer);
+    code = hm_dns_command_request(cli, HM_DNS_REQUEST_FORGET, now, zone, &answer);
     if (code == EXIT_OK) {
         hm_dns_command_changed(cli, zone, "deleted", answer.index);
     }

@@ -39,7 +39,7 @@ size_t hm_dnssec_secret_make(enum hm_dnssec_algorithm algorithm,
 HM_MUST_USE bool hm_dnssec_key_read(struct hm_bytes secret, struct hm_dnssec_key *out);
 /* Like hm_dnssec_key_read, for an imported key: also checks that the private and public parts of
  * a P-256 key match. */
-HM_MUST_USE bool hm_dnssec_key_take(struct hm_bytes secret, struct hm_dnssec_key *out);
+HM_MUST_USE bool hm_dnssec_key_import(struct hm_bytes secret, struct hm_dnssec_key *out);
 /* Initializes a key from its public part only. The key cannot sign. */
 void hm_dnssec_key_show(enum hm_dnssec_algorithm algorithm, const uint8_t *public_key,
                         struct hm_dnssec_key *out);

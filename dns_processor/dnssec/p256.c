@@ -39,7 +39,7 @@ bool hm_p256_is_there(void)
 }
 
 /* Converts a number to its fixed size. The library omits leading zeros, or adds one. */
-static void take_number(const struct library *library, gnutls_datum_t *from, uint8_t out[HALF])
+static void pad_number(const struct library *library, gnutls_datum_t *from, uint8_t out[HALF])
 {
     size_t extra = from->size > HALF ? from->size - HALF : 0;
     size_t size = from->size - extra;
@@ -67,9 +67,9 @@ bool hm_p256_make(uint8_t secret[HM_P256_SECRET_BYTES], uint8_t public_key[HM_P2
         library.gnutls_privkey_export_ecc_raw2(key, &curve, &x, &y, &k, GNUTLS_EXPORT_FLAG_NO_LZ) ==
             0;
     HM_ASSERT(made && curve == GNUTLS_ECC_CURVE_SECP256R1);
-    take_number(&library, &x, public_key);
-    take_number(&library, &y, public_key + HALF);
-    take_number(&library, &k, secret);
+    pad_number(&library, &x, public_key);
+    pad_number(&library, &y, public_key + HALF);
+    pad_number(&library, &k, secret);
     library.gnutls_privkey_deinit(key);
     return true;
 }
@@ -113,8 +113,8 @@ void hm_p256_sign(const uint8_t secret[HM_P256_SECRET_BYTES],
                                           &signature) == 0 &&
         library.gnutls_decode_rs_value(&signature, &r, &s) == 0;
     HM_ASSERT(done);
-    take_number(&library, &r, out);
-    take_number(&library, &s, out + HALF);
+    pad_number(&library, &r, out);
+    pad_number(&library, &s, out + HALF);
     (*library.gnutls_free)(signature.data);
     library.gnutls_privkey_deinit(key);
 }

@@ -68,7 +68,7 @@ bool hm_dnssec_is_due(const struct hm_dnssec_state *state, uint32_t now)
     return is_ahead(state, now) || now >= state->time + HM_DNSSEC_DAY_S || (end && now >= end);
 }
 
-static void enter(struct hm_dnssec_state *state, enum hm_dnssec_stage stage, uint32_t now)
+static void enter_stage(struct hm_dnssec_state *state, enum hm_dnssec_stage stage, uint32_t now)
 {
     state->stage = stage;
     state->since = now;
@@ -91,11 +91,11 @@ void hm_dnssec_advance(struct hm_dnssec_state *state, uint32_t now)
     (void)hm_dnssec_renew(state, now);
     uint32_t end = end_of_stage(state);
     if (end && now >= end && state->stage == HM_DNSSEC_PUBLISHED) {
-        enter(state, HM_DNSSEC_PENDING, now);
+        enter_stage(state, HM_DNSSEC_PENDING, now);
     } else if (end && now >= end) {
         memcpy(state->keys[0], state->keys[1], sizeof state->keys[0]);
         state->key_count = 1;
-        enter(state, HM_DNSSEC_STEADY, now);
+        enter_stage(state, HM_DNSSEC_STEADY, now);
     }
 }
 
@@ -106,7 +106,7 @@ bool hm_dnssec_begin(struct hm_dnssec_state *state, const uint8_t *key, uint32_t
     }
     memcpy(state->keys[1], key, hm_dnssec_public_size(state->algorithm));
     state->key_count = 2;
-    enter(state, HM_DNSSEC_PUBLISHED, now);
+    enter_stage(state, HM_DNSSEC_PUBLISHED, now);
     return true;
 }
 
@@ -115,7 +115,7 @@ bool hm_dnssec_confirm(struct hm_dnssec_state *state, uint32_t now)
     if (state->stage != HM_DNSSEC_PENDING) {
         return false;
     }
-    enter(state, HM_DNSSEC_RETIRING, now);
+    enter_stage(state, HM_DNSSEC_RETIRING, now);
     return true;
 }
 

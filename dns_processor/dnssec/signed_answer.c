@@ -194,7 +194,7 @@ static void prove_by_nsec(struct answering *answering, struct hm_bytes name,
         at = hm_dns_image_previous(answering->zone, name);
     }
     if (at && !hm_dns_image_find_set(at, HM_DNS_NSEC)) { /* occluded: use the delegation or DNAME */
-        struct hm_dns_image_found found;
+        struct hm_dns_image_match found;
         hm_dns_image_look_up(answering->zone, at->name, &found);
         at = found.cut ? found.cut : hm_dns_image_find(answering->zone, found.encloser);
     }
@@ -296,7 +296,7 @@ static void append_proofs(struct answering *answering)
 /* ---- names ---- */
 
 /* Writes a referral: the NS records, and the DS records or proof of their absence. */
-static void refer(struct answering *answering, const struct hm_dns_image_name *cut)
+static void write_referral(struct answering *answering, const struct hm_dns_image_name *cut)
 {
     struct hm_dns_reply *reply = answering->reply;
     const struct hm_dns_image_set *ds =
@@ -325,7 +325,7 @@ static void append_addresses(struct answering *answering)
 {
     const struct hm_dns_image_set *leads = answering->leads;
     uint16_t offset;
-    if (!leads || !hm_dns_own_finds_addresses(leads->type, &offset)) {
+    if (!leads || !hm_dns_static_finds_addresses(leads->type, &offset)) {
         return;
     }
     for (uint32_t i = 0; i < leads->count; i++) {
@@ -355,7 +355,7 @@ enum next { DONE, MISSING, NO_DATA, FOLLOW };
 
 /* Continues with the target of a CNAME record. Returns DONE if the target is outside the zone,
  * or the chain loops or is too long. */
-static enum next follow(struct answering *answering, struct hm_bytes target)
+static enum next follow_cname(struct answering *answering, struct hm_bytes target)
 {
     bool ends = answering->reply->truncated || answering->followed_count == HM_DNS_LINKS_MAX ||
                 !hm_dns_name_is_within(target, answering->apex);
@@ -393,7 +393,7 @@ static enum next answer_from(struct answering *answering, const struct hm_dns_im
     }
     append_set(answering, name, owner, set ? set : cname, count);
     answering->leads = set;
-    return set ? DONE : follow(answering, cname->rdata[0]);
+    return set ? DONE : follow_cname(answering, cname->rdata[0]);
 }
 
 /* Appends a DNAME record, unless the chain has already used it, and the synthesized CNAME
@@ -423,7 +423,7 @@ static enum next answer_dname(struct answering *answering, const struct hm_dns_i
         return DONE;
     }
     next.data = reply->data + reply->size - next.size; /* the RDATA just written */
-    return follow(answering, next);
+    return follow_cname(answering, next);
 }
 
 /* Answers for a name without records: it is an empty non-terminal, a wildcard or a DNAME record
@@ -433,7 +433,7 @@ static enum next answer_missing(struct answering *answering, struct hm_bytes abo
 {
     struct hm_bytes name = answering->name;
     uint8_t wire[HM_DNS_NAME_MAX + 2];
-    struct hm_dns_image_found wildcard;
+    struct hm_dns_image_match wildcard;
     if (above.size == name.size) {
         (void)prove_existing(answering, name, NULL);
         return NO_DATA;
@@ -461,12 +461,12 @@ static enum next answer_missing(struct answering *answering, struct hm_bytes abo
     return next == NO_DATA && !found ? MISSING : next;
 }
 
-static enum next answer_name(struct answering *answering, const struct hm_dns_image_found *found,
+static enum next answer_name(struct answering *answering, const struct hm_dns_image_match *found,
                              enum hm_dns_rcode *rcode)
 {
     struct hm_bytes name = answering->name;
     if (found->cut && (answering->query->type != HM_DNS_DS || found->cut != found->at)) {
-        refer(answering, found->cut);
+        write_referral(answering, found->cut);
         return DONE;
     }
     if (!found->at) {
@@ -484,7 +484,7 @@ static enum hm_dns_rcode answer_fully(struct hm_dns_reply *reply, const struct h
                                       const struct hm_dns_image *zone, uint32_t rotation,
                                       struct hm_nsec3_hashes *hashes,
                                       const struct hm_dnssec_online *online,
-                                      struct hm_dns_image_found *found)
+                                      struct hm_dns_image_match *found)
 {
     struct answering answering;
     answering.reply = reply;
@@ -550,13 +550,13 @@ static uint32_t find_signatures(const struct hm_dns_image_name *name, uint16_t t
 /* Fast path for an exact match: copies the records from the image. Returns false and writes
  * nothing if there is no match, or if the records need additional processing or do not fit. */
 static bool answer_directly(struct hm_dns_reply *reply, const struct hm_dns_query *query,
-                            uint32_t rotation, const struct hm_dns_image_found *found)
+                            uint32_t rotation, const struct hm_dns_image_match *found)
 {
     const struct hm_dns_image_set *set =
         found->cut ? NULL : hm_dns_image_find_set(found->at, query->type);
     uint16_t offset;
     if (!set || (query->type != HM_DNS_A && query->type != HM_DNS_AAAA &&
-                 hm_dns_own_finds_addresses(query->type, &offset))) {
+                 hm_dns_static_finds_addresses(query->type, &offset))) {
         return false;
     }
     struct hm_bytes records = hm_dns_image_records(set, 0, set->count);
@@ -584,7 +584,7 @@ enum hm_dns_rcode hm_dnssec_answer(struct hm_dns_reply *reply, const struct hm_d
                                    struct hm_nsec3_hashes *hashes,
                                    const struct hm_dnssec_online *online)
 {
-    struct hm_dns_image_found found;
+    struct hm_dns_image_match found;
     if (online && query->type == NXNAME) {
         return HM_DNS_FORMERR; /* RFC 9824, section 3.5 */
     }

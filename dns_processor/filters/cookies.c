@@ -69,7 +69,7 @@ static int32_t check_cookie(const struct cookies *cookies, struct hm_bytes cooki
     return age > 0 ? age : 0;
 }
 
-static enum hm_dns_filter_action take_cookie(void *state, struct hm_dns_exchange *exchange)
+static enum hm_dns_filter_action handle_cookie(void *state, struct hm_dns_exchange *exchange)
 {
     const struct cookies *cookies = state;
     struct hm_bytes cookie;
@@ -102,5 +102,5 @@ const struct hm_dns_filter hm_dns_cookies_filter = {
     .schema = &hm_dns_cookies_schema,
     .state_size = sizeof(struct cookies),
     .init = init_cookies,
-    .query = take_cookie,
+    .query = handle_cookie,
 };

@@ -152,7 +152,7 @@ static void tap_exchange(void *state, const struct hm_dns_exchange *exchange)
     }
 }
 
-static void tell_state(void *state, struct hm_module_ctx *ctx)
+static void report_state(void *state, struct hm_module_ctx *ctx)
 {
     struct dnstap *tap = state;
     int error = hm_frame_stream_start(tap->stream) ? hm_frame_stream_error(tap->stream) : EAGAIN;
@@ -180,6 +180,6 @@ const struct hm_dns_filter hm_dns_dnstap_filter = {
     .state_size = sizeof(struct dnstap),
     .init = init_dnstap,
     .fini = fini_dnstap,
-    .tick = tell_state,
+    .tick = report_state,
     .sent = tap_exchange,
 };

@@ -26,7 +26,7 @@ struct hm_dns_filter_loader {
 
 /* Pads the struct of a filter that was built for an older release. The missing hooks become
  * NULL. */
-static const struct hm_dns_filter *whole(const struct hm_dns_filter *filter)
+static const struct hm_dns_filter *pad_filter_struct(const struct hm_dns_filter *filter)
 {
     size_t size = filter->abi & 0xffff;
     if (size >= sizeof *filter) {
@@ -83,7 +83,7 @@ open_filter(const char *path, const struct hm_conf_origin *origin, struct hm_con
                       "%u: rebuild the filter",
                       path, number, HM_ABI);
     } else {
-        return whole(filter);
+        return pad_filter_struct(filter);
     }
     dlclose(handle);
     return NULL;

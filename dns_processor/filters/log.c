@@ -50,7 +50,7 @@ struct log {
 };
 
 /* Parses a percentage such as "1%", as a fraction of 2^32. Returns 0 if it is invalid. */
-static uint64_t read_part(const char *text)
+static uint64_t parse_percentage(const char *text)
 {
     char *end;
     double percent = strtod(text, &end);
@@ -64,7 +64,7 @@ static void init_log(void *state, const struct hm_conf_node *settings,
 {
     struct log *log = state;
     const struct hm_conf_node *sample = hm_conf_get(settings, "sample");
-    log->below = read_part(sample->text);
+    log->below = parse_percentage(sample->text);
     if (log->below == 0) {
         hm_conf_error(errors, &sample->origin,
                       "sample must be a percentage above 0%% and up to 100%%, such as 1%%");
@@ -117,7 +117,7 @@ static void write_line(struct hm_module_ctx *ctx, const struct entry *entry)
         (void)hm_dns_name_format(&entry->name, name);
     }
     (void)snprintf(code, sizeof code, "RCODE%u", entry->rcode);
-    unsigned index = hm_dns_code_place((enum hm_dns_rcode)entry->rcode);
+    unsigned index = hm_dns_code_index((enum hm_dns_rcode)entry->rcode);
     bool known = index != HM_DNS_CODE_OTHER;
     hm_module_log(ctx, HM_LOG_INFO, "dns query",
                   "client=%s over=%s name=\"%s\" type=%s answer=%s records=%u bytes=%u",

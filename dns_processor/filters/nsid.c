@@ -25,8 +25,8 @@ static void init_nsid(void *state, const struct hm_conf_node *settings,
 static enum hm_dns_filter_action add_nsid(void *state, struct hm_dns_exchange *exchange)
 {
     const struct hm_name *name = state;
-    struct hm_bytes asked;
-    if (hm_dns_option(exchange, OPTION, &asked)) {
+    struct hm_bytes requested;
+    if (hm_dns_option(exchange, OPTION, &requested)) {
         (void)hm_dns_reply_option(exchange, OPTION, hm_name_bytes(name));
     }
     return HM_DNS_CONTINUE;

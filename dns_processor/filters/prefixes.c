@@ -13,7 +13,7 @@ static uint64_t half_of(const struct hm_addr *addr, size_t at)
 }
 
 /* Compares by family, then by address. An IPv4 address is in the first half only. */
-static int compare(const struct hm_addr *a, const struct hm_addr *b)
+static int compare_prefixes(const struct hm_addr *a, const struct hm_addr *b)
 {
     uint64_t first = a->family;
     uint64_t second = b->family;
@@ -30,8 +30,8 @@ static int compare(const struct hm_addr *a, const struct hm_addr *b)
 
 static int compare_ranges(const void *a, const void *b)
 {
-    return compare(&((const struct hm_dns_range *)a)->first,
-                   &((const struct hm_dns_range *)b)->first);
+    return compare_prefixes(&((const struct hm_dns_range *)a)->first,
+                            &((const struct hm_dns_range *)b)->first);
 }
 
 static struct hm_dns_range range_of(const struct hm_addr *addr, unsigned bits)
@@ -58,9 +58,9 @@ void hm_dns_prefixes_init(struct hm_dns_prefixes *prefixes, const struct hm_conf
     HM_SORT(ranges, found, compare_ranges);
     size_t count = 0; /* two prefixes are either disjoint, or one contains the other */
     for (size_t i = 0; i < found; i++) {
-        if (count == 0 || compare(&ranges[i].first, &ranges[count - 1].last) > 0) {
+        if (count == 0 || compare_prefixes(&ranges[i].first, &ranges[count - 1].last) > 0) {
             ranges[count++] = ranges[i];
-        } else if (compare(&ranges[i].last, &ranges[count - 1].last) > 0) {
+        } else if (compare_prefixes(&ranges[i].last, &ranges[count - 1].last) > 0) {
             /* The same first address, but a larger range. */
             ranges[count - 1].last = ranges[i].last;
         }
@@ -77,6 +77,6 @@ void hm_dns_prefixes_fini(struct hm_dns_prefixes *prefixes)
 bool hm_dns_prefixes_have(const struct hm_dns_prefixes *prefixes, const struct hm_addr *addr)
 {
     const struct hm_dns_range *ranges = prefixes->ranges;
-    size_t place = HM_SEARCH(prefixes->count, at, compare(&ranges[at].last, addr) < 0);
-    return place < prefixes->count && compare(&ranges[place].first, addr) <= 0;
+    size_t place = HM_SEARCH(prefixes->count, at, compare_prefixes(&ranges[at].last, addr) < 0);
+    return place < prefixes->count && compare_prefixes(&ranges[place].first, addr) <= 0;
 }

@@ -13,7 +13,7 @@ struct form {
 };
 
 /* Parses a number below 2^31, and advances `at`. */
-static bool take_number(const char **at, uint32_t *out)
+static bool parse_number(const char **at, uint32_t *out)
 {
     char *end;
     unsigned long number = **at >= '0' && **at <= '9' ? strtoul(*at, &end, 10) : ULONG_MAX;
@@ -28,18 +28,18 @@ static bool take_number(const char **at, uint32_t *out)
 bool hm_dns_generate_range_parse(const char *word, struct hm_dns_generate_range *out)
 {
     struct hm_dns_generate_range range = {.step = 1};
-    bool good = take_number(&word, &range.first) && *word++ == '-' &&
-                take_number(&word, &range.last) && range.first <= range.last;
+    bool good = parse_number(&word, &range.first) && *word++ == '-' &&
+                parse_number(&word, &range.last) && range.first <= range.last;
     if (good && *word == '/') {
         word++;
-        good = take_number(&word, &range.step) && range.step > 0;
+        good = parse_number(&word, &range.step) && range.step > 0;
     }
     *out = range;
     return good && *word == '\0';
 }
 
 /* Parses "{OFFSET,WIDTH,BASE}", of which the last two may be missing. */
-static bool take_form(const char **at, struct form *form)
+static bool parse_modifiers(const char **at, struct form *form)
 {
     char text[40] = "";
     char end = 0;
@@ -130,7 +130,7 @@ bool hm_dns_generate(const char *record, uint32_t number, struct hm_buf *out)
             at++;
             form.width = 0;
             form.base = 'd';
-            if (*at == '{' && !take_form(&at, &form)) {
+            if (*at == '{' && !parse_modifiers(&at, &form)) {
                 return false;
             }
             put_number(number, &form, out);

@@ -35,7 +35,7 @@ HM_MUST_USE bool hm_ldns_seek_answers(struct hm_bytes message, struct hm_dns_dec
 /* Decodes the next record and replaces the content of `rdata` with its data. Compressed names are
  * expanded (RFC 1035, section 4.1.4); names in the data keep their case. The data of types that
  * record_types.h does not list is copied (RFC 3597). The caller must still validate the data with
- * hm_dns_own_check, because ldns accepts data that lacks its last fields.
+ * hm_dns_static_check, because ldns accepts data that lacks its last fields.
  *
  * Returns false if the record is malformed or the message exceeds HM_DNS_NAME_BYTES_READ_MAX. The
  * decoder, `head` and `rdata` are then unspecified. */

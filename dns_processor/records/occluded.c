@@ -26,11 +26,11 @@ bool hm_dns_is_occluded(const struct hm_dns_zone_records *records, const struct 
     while (!found && hm_dns_name_labels_before(&at, zone) > 0) {
         bool is_below = at.size < name->size;
         HM_LOCAL(hm_arena, arena);
-        struct hm_dns_own own = {0};
-        (void)records->find(records->context, hm_dns_own_name(&at, zone, text), &arena, &own);
-        if (is_below && hm_dns_own_find(&own, HM_DNS_DNAME)) {
+        struct hm_dns_static own = {0};
+        (void)records->find(records->context, hm_dns_static_name(&at, zone, text), &arena, &own);
+        if (is_below && hm_dns_static_find(&own, HM_DNS_DNAME)) {
             found = "a DNAME record, which redirects all names below it";
-        } else if (hm_dns_own_find(&own, HM_DNS_NS) &&
+        } else if (hm_dns_static_find(&own, HM_DNS_NS) &&
                    !stands_at_cut(records, name, type, is_below)) {
             found = "NS records, which delegate it and all names below it; only glue addresses are "
                     "allowed there";

@@ -55,7 +55,7 @@ static bool ends_word(char character)
 
 /* Parses a number such as "23.5" or "10m", and skips trailing spaces. Returns the number
  * multiplied by `scale`, or -1 if it is invalid. */
-static int64_t take_decimal(const char **at, int32_t scale)
+static int64_t parse_decimal(const char **at, int32_t scale)
 {
     char *end;
     size_t size = strspn(*at, "0123456789.");
@@ -68,12 +68,12 @@ static int64_t take_decimal(const char **at, int32_t scale)
 }
 
 /* Parses an angle such as "52 22 23.5 N". Minutes and seconds are optional. */
-static bool take_angle(const char **at, const char *sides, struct hm_buf *out)
+static bool parse_angle(const char **at, const char *sides, struct hm_buf *out)
 {
     static const int32_t units[] = {360 * 3600000, 3600000, 60000, 1000};
     int64_t angle = 0;
     for (size_t i = 1; i < HM_COUNT(units) && **at >= '0' && **at <= '9'; i++) {
-        int64_t number = take_decimal(at, units[i]);
+        int64_t number = parse_decimal(at, units[i]);
         if (number < 0 || number >= units[i - 1]) {
             return false;
         }
@@ -88,20 +88,20 @@ static bool take_angle(const char **at, const char *sides, struct hm_buf *out)
 
 /* Parses LOC data. The altitude is encoded in centimeters above -100 km. Size and precisions are
  * encoded as a digit and a power of ten, and have the RFC's defaults. */
-static bool take_location(const char **at, struct hm_buf *out)
+static bool parse_location(const char **at, struct hm_buf *out)
 {
     uint8_t sizes[] = {0, 0x12, 0x16, 0x13};
     size_t start = out->size;
     hm_buf_append(out, sizes, sizeof sizes);
-    bool good = take_angle(at, "NS", out) && take_angle(at, "EW", out);
+    bool good = parse_angle(at, "NS", out) && parse_angle(at, "EW", out);
     bool is_below = **at == '-';
     *at += is_below;
-    int64_t altitude = take_decimal(at, 100);
+    int64_t altitude = parse_decimal(at, 100);
     good = good && altitude >= 0;
     altitude = 10000000 + (is_below ? -altitude : altitude);
     hm_dns_put32(hm_buf_extend(out, 4), (uint32_t)altitude);
     for (size_t i = 1; i < sizeof sizes && **at && good; i++) {
-        int64_t size = take_decimal(at, 100);
+        int64_t size = parse_decimal(at, 100);
         uint8_t power = 0;
         good = size >= 0 && size <= 9000000000;
         for (; size >= 10; size /= 10) {
@@ -374,7 +374,7 @@ static bool parse_field(struct parser *parser, ldns_rdf_type kind)
     case LDNS_RDF_TYPE_DNAME:
         return convert_name(parser, text);
     case LDNS_RDF_TYPE_LOC: /* ldns accepts 61 minutes and trailing words */
-        return take_location(&text, parser->out) && *text == '\0';
+        return parse_location(&text, parser->out) && *text == '\0';
     case LDNS_RDF_TYPE_NONE: /* a placeholder without data */
         return strcmp(text, ".") == 0;
     case LDNS_RDF_TYPE_LONG_STR:

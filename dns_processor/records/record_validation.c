@@ -8,7 +8,7 @@
 /* ---- fields ---- */
 
 /* Returns the size of a field, or 0 if it is invalid. */
-static size_t part_size(char part, struct hm_bytes data)
+static size_t field_size(char part, struct hm_bytes data)
 {
     switch (part) {
     case 'n':
@@ -22,35 +22,35 @@ static size_t part_size(char part, struct hm_bytes data)
     }
 }
 
-static struct hm_bytes skip(struct hm_bytes data, size_t size)
+static struct hm_bytes skip_bytes(struct hm_bytes data, size_t size)
 {
     return (struct hm_bytes){data.data + size, data.size - size};
 }
 
 /* Consumes the fields described by `parts`: a digit is that number of bytes, `n` a domain name,
  * `t` a character string, and `+` one or more bytes. Returns false if the data does not match. */
-static bool take_parts(struct hm_bytes *data, const char *parts)
+static bool skip_fields(struct hm_bytes *data, const char *parts)
 {
     for (; *parts; parts++) {
-        size_t size = part_size(*parts, *data);
+        size_t size = field_size(*parts, *data);
         if (size == 0 || size > data->size) {
             return false;
         }
-        *data = skip(*data, size);
+        *data = skip_bytes(*data, size);
     }
     return true;
 }
 
 static bool is_made_of(struct hm_bytes data, const char *parts)
 {
-    return take_parts(&data, parts) && data.size == 0;
+    return skip_fields(&data, parts) && data.size == 0;
 }
 
 /* ---- regular expressions ---- */
 
 /* Skips "[a-z]"; `at` is after the first character. Collating elements are not supported: zones do
  * not use them, and servers disagree about them. */
-static bool take_bracket(struct hm_bytes text, size_t *at)
+static bool skip_bracket(struct hm_bytes text, size_t *at)
 {
     size_t i = *at;
     i += i < text.size && text.data[i] == '^';
@@ -74,7 +74,7 @@ static bool take_bracket(struct hm_bytes text, size_t *at)
 }
 
 /* Skips "{2}", "{2,}" or "{2,5}"; `at` is after the first character. */
-static bool take_bounds(struct hm_bytes text, size_t *at)
+static bool skip_bounds(struct hm_bytes text, size_t *at)
 {
     unsigned bounds[2] = {0, 255}; /* RE_DUP_MAX */
     size_t i = *at;
@@ -112,7 +112,7 @@ static int count_groups(struct hm_bytes text)
         bool repeats = byte == '*' || byte == '+' || byte == '?' || byte == '{';
         bool ends = byte == '|' || byte == ')';
         if ((repeats && !is_atom) || (ends && is_empty) || (byte == ')' && open == 0) ||
-            (byte == '{' && !take_bounds(text, &i)) || (byte == '[' && !take_bracket(text, &i)) ||
+            (byte == '{' && !skip_bounds(text, &i)) || (byte == '[' && !skip_bracket(text, &i)) ||
             (byte == '\\' && (i == text.size || isalnum(text.data[i++])))) {
             return -1;
         }
@@ -154,11 +154,11 @@ static bool is_substitution(struct hm_bytes text)
 
 static bool is_naptr(struct hm_bytes data)
 {
-    bool is_sound = take_parts(&data, "4") && data.size > 0;
+    bool is_sound = skip_fields(&data, "4") && data.size > 0;
     for (size_t i = 1; is_sound && i <= data.data[0] && i < data.size; i++) {
         is_sound = isalnum(data.data[i]); /* flags (RFC 3403, section 4.1) */
     }
-    if (!is_sound || !take_parts(&data, "tt") || data.size == 0) {
+    if (!is_sound || !skip_fields(&data, "tt") || data.size == 0) {
         return false;
     }
     struct hm_bytes regexp = {data.data + 1, data.data[0]};
@@ -222,10 +222,10 @@ static bool is_key(struct hm_bytes data)
 }
 
 /* Skips a gateway, which by its `kind` is empty, an address or a name. */
-static bool take_gateway(struct hm_bytes *data, unsigned kind)
+static bool skip_gateway(struct hm_bytes *data, unsigned kind)
 {
     static const char *const parts[] = {"", "4", "88", "n"};
-    return kind < 4 && take_parts(data, parts[kind]);
+    return kind < 4 && skip_fields(data, parts[kind]);
 }
 
 /* Checks a KEY record. Rejects the obsolete "no key" flags value. */
@@ -243,13 +243,13 @@ static bool is_ipseckey(struct hm_bytes data)
 {
     const uint8_t *head = data.data;
     /* RFC 4025 allows a record without a key, and BIND refuses it. */
-    return take_parts(&data, "3") && take_gateway(&data, head[1]) && data.size > 0 && head[2] > 0;
+    return skip_fields(&data, "3") && skip_gateway(&data, head[1]) && data.size > 0 && head[2] > 0;
 }
 
 static bool is_amtrelay(struct hm_bytes data)
 {
     const uint8_t *head = data.data;
-    return take_parts(&data, "2") && take_gateway(&data, head[1] & 127) && data.size == 0;
+    return skip_fields(&data, "2") && skip_gateway(&data, head[1] & 127) && data.size == 0;
 }
 
 /* RFC 8005, section 5. */
@@ -260,8 +260,8 @@ static bool is_hip(struct hm_bytes data)
     }
     size_t size = 4U + data.data[0] + hm_dns_get16(data.data + 2);
     bool is_sound = size <= data.size;
-    for (data = skip(data, is_sound ? size : 0); is_sound && data.size > 0;) {
-        is_sound = take_parts(&data, "n");
+    for (data = skip_bytes(data, is_sound ? size : 0); is_sound && data.size > 0;) {
+        is_sound = skip_fields(&data, "n");
     }
     return is_sound;
 }
@@ -270,7 +270,7 @@ static bool is_hip(struct hm_bytes data)
 static bool is_csync(struct hm_bytes data)
 {
     int last = -1;
-    if (!take_parts(&data, "6")) {
+    if (!skip_fields(&data, "6")) {
         return false;
     }
     while (data.size > 2) {
@@ -280,7 +280,7 @@ static bool is_csync(struct hm_bytes data)
             return false;
         }
         last = data.data[0];
-        data = skip(data, 2 + size);
+        data = skip_bytes(data, 2 + size);
     }
     return data.size == 0;
 }
@@ -296,7 +296,7 @@ static bool is_apl(struct hm_bytes data)
             (size > 0 && data.data[3 + size] == 0)) {
             return false;
         }
-        data = skip(data, 4 + size);
+        data = skip_bytes(data, 4 + size);
     }
     return data.size == 0;
 }
@@ -304,7 +304,7 @@ static bool is_apl(struct hm_bytes data)
 static bool is_caa(struct hm_bytes data)
 {
     struct hm_bytes value = data; /* may be empty, which forbids issuance */
-    bool is_sound = take_parts(&value, "1t") && data.data[1] > 0;
+    bool is_sound = skip_fields(&value, "1t") && data.data[1] > 0;
     for (size_t i = 0; is_sound && i < data.data[1]; i++) {
         is_sound = isalnum(data.data[2 + i]);
     }
@@ -329,7 +329,7 @@ static bool is_gpos(struct hm_bytes data)
         if (digits == 0 || points > 1) {
             return false;
         }
-        data = skip(data, 1U + data.data[0]);
+        data = skip_bytes(data, 1U + data.data[0]);
     }
     return count == 3 && data.size == 0;
 }
@@ -368,7 +368,7 @@ static bool is_texts(struct hm_bytes data)
 {
     bool is_sound = data.size > 0;
     while (is_sound && data.size > 0) {
-        is_sound = take_parts(&data, "t");
+        is_sound = skip_fields(&data, "t");
     }
     return is_sound;
 }
@@ -383,7 +383,7 @@ static bool is_parameter(unsigned key, struct hm_bytes value)
     case ALPN: {
         bool is_sound = value.size > 0;
         while (is_sound && value.size > 0) {
-            is_sound = value.data[0] > 0 && take_parts(&value, "t");
+            is_sound = value.data[0] > 0 && skip_fields(&value, "t");
         }
         return is_sound;
     }
@@ -417,7 +417,7 @@ static bool is_service(struct hm_bytes data)
     bool is_alias = data.size >= 2 && hm_dns_get16(data.data) == 0;
     bool has_alpn = false;
     int last = -1;
-    if (!take_parts(&data, "2n") || (is_alias && data.size > 0)) {
+    if (!skip_fields(&data, "2n") || (is_alias && data.size > 0)) {
         return false;
     }
     while (data.size >= 4) {
@@ -430,18 +430,18 @@ static bool is_service(struct hm_bytes data)
         if (key == MANDATORY) {
             mandatory = value;
         } else if (mandatory.size > 0 && hm_dns_get16(mandatory.data) == key) {
-            mandatory = skip(mandatory, 2);
+            mandatory = skip_bytes(mandatory, 2);
         }
         has_alpn = has_alpn || key == ALPN;
         last = key;
-        data = skip(data, 4 + value.size);
+        data = skip_bytes(data, 4 + value.size);
     }
     return data.size == 0 && mandatory.size == 0;
 }
 
 /* ---- all types ---- */
 
-/* The RDATA format of each type: `parts` for take_parts, or a function. A type with neither is
+/* The RDATA format of each type: `parts` for skip_fields, or a function. A type with neither is
  * obsolete and rejected by other servers. Types that record_types.c describes completely are not
  * listed. */
 static const struct {

@@ -16,21 +16,21 @@
 
 /* ---- types ---- */
 
-bool hm_dns_own_takes(uint16_t type)
+bool hm_dns_static_accepts(uint16_t type)
 {
     return type != 0 && type != HM_DNS_SOA && type != HM_DNS_OPT && type != HM_DNS_RRSIG &&
            type != HM_DNS_NSEC && type != HM_DNS_NSEC3 && !hm_dns_type_is_meta(type);
 }
 
-bool hm_dns_own_finds_addresses(uint16_t type, uint16_t *offset)
+bool hm_dns_static_finds_addresses(uint16_t type, uint16_t *offset)
 {
     const struct hm_dns_record_type *known = hm_dns_type_find(type);
     *offset = known ? known->offset : 0;
     return known && known->finds_addresses;
 }
 
-bool hm_dns_own_leaves_zone(const struct hm_dns_name *zone, const struct hm_dns_name *owner,
-                            uint16_t type, struct hm_bytes rdata)
+bool hm_dns_static_leaves_zone(const struct hm_dns_name *zone, const struct hm_dns_name *owner,
+                               uint16_t type, struct hm_bytes rdata)
 {
     if (type == HM_DNS_NS) {
         return !hm_dns_name_equal(owner, zone);
@@ -40,7 +40,7 @@ bool hm_dns_own_leaves_zone(const struct hm_dns_name *zone, const struct hm_dns_
 }
 
 /* Converts a name to lower case, and returns its size. Returns 0 if it is invalid. */
-static size_t take_name(uint8_t *at, size_t left)
+static size_t normalize_name(uint8_t *at, size_t left)
 {
     size_t size = hm_dns_name_size((struct hm_bytes){at, left});
     for (size_t i = 0; i < size; i++) { /* length bytes are below 'A' */
@@ -49,7 +49,7 @@ static size_t take_name(uint8_t *at, size_t left)
     return size;
 }
 
-static size_t take_string(const uint8_t *at, size_t left)
+static size_t scan_string(const uint8_t *at, size_t left)
 {
     return left > 0 && at[0] < left ? (size_t)at[0] + 1 : 0;
 }
@@ -57,15 +57,15 @@ static size_t take_string(const uint8_t *at, size_t left)
 #define RESTS "*rxBL" /* field codes that consume the rest of the RDATA */
 
 /* Returns the size of an RDATA field, or 0 if the field is invalid or is an empty RESTS field. */
-static size_t take_part(char part, uint8_t *at, size_t left)
+static size_t scan_field(char part, uint8_t *at, size_t left)
 {
-    return part == 'n'           ? take_name(at, left)
-           : strchr("tTw", part) ? take_string(at, left)
+    return part == 'n'           ? normalize_name(at, left)
+           : strchr("tTw", part) ? scan_string(at, left)
            : strchr(RESTS, part) ? left
-                                 : hm_dns_part_size(part);
+                                 : hm_dns_field_size(part);
 }
 
-bool hm_dns_own_check(uint16_t type, uint8_t *rdata, size_t size)
+bool hm_dns_static_check(uint16_t type, uint8_t *rdata, size_t size)
 {
     const struct hm_dns_record_type *known = hm_dns_type_find(type);
     size_t at = 0;
@@ -79,7 +79,7 @@ bool hm_dns_own_check(uint16_t type, uint8_t *rdata, size_t size)
     rdata = rdata ? rdata : &nothing;
     for (const char *part = known->parts; *part; part += *part != 'T' || at == size) {
         size_t left = size - at;
-        size_t taken = take_part(*part, rdata + at, left);
+        size_t taken = scan_field(*part, rdata + at, left);
         if ((taken == 0 && !strchr(RESTS, *part)) || taken > left) {
             return false;
         }
@@ -88,10 +88,10 @@ bool hm_dns_own_check(uint16_t type, uint8_t *rdata, size_t size)
     return at == size;
 }
 
-bool hm_dns_own_read_ttl(const char *word, uint32_t *out)
+bool hm_dns_static_read_ttl(const char *word, uint32_t *out)
 {
     int64_t ttl = hm_dns_parse_time(word);
-    if (ttl < 0 || ttl > HM_DNS_OWN_TTL_MAX) {
+    if (ttl < 0 || ttl > HM_DNS_STATIC_TTL_MAX) {
         return false;
     }
     *out = (uint32_t)ttl;
@@ -100,58 +100,58 @@ bool hm_dns_own_read_ttl(const char *word, uint32_t *out)
 
 /* ---- values ---- */
 
-struct hm_bytes hm_dns_own_get(struct hm_reader *in, struct hm_arena *arena, uint16_t type)
+struct hm_bytes hm_dns_static_get(struct hm_reader *in, struct hm_arena *arena, uint16_t type)
 {
     struct hm_bytes data = hm_arena_copy(arena, hm_wire_get_sized(in, UINT16_MAX));
-    in->bad = in->bad || !hm_dns_own_check(type, (uint8_t *)(uintptr_t)data.data, data.size);
+    in->bad = in->bad || !hm_dns_static_check(type, (uint8_t *)(uintptr_t)data.data, data.size);
     return data;
 }
 
-static void get_head(struct hm_reader *in, struct hm_dns_own_set *out)
+static void get_head(struct hm_reader *in, struct hm_dns_static_set *out)
 {
     out->type = (uint16_t)hm_wire_get_at_most(in, UINT16_MAX);
-    out->ttl = (uint32_t)hm_wire_get_at_most(in, HM_DNS_OWN_TTL_MAX);
-    out->count = hm_wire_get_count(in, HM_DNS_OWN_BYTES_MAX);
+    out->ttl = (uint32_t)hm_wire_get_at_most(in, HM_DNS_STATIC_TTL_MAX);
+    out->count = hm_wire_get_count(in, HM_DNS_STATIC_BYTES_MAX);
     out->capacity = 0;
 }
 
-bool hm_dns_own_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_own *out)
+bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_static *out)
 {
     struct hm_reader in = hm_reader_of(value);
-    out->count = hm_wire_get_count(&in, HM_DNS_OWN_TYPES_MAX);
+    out->count = hm_wire_get_count(&in, HM_DNS_STATIC_TYPES_MAX);
     out->has_role_addresses = false;
     for (uint32_t i = 0; i < out->count && !in.bad; i++) {
-        struct hm_dns_own_set *set = &out->sets[i];
+        struct hm_dns_static_set *set = &out->sets[i];
         get_head(&in, set);
-        in.bad = in.bad || set->count == 0 || !hm_dns_own_takes(set->type) ||
+        in.bad = in.bad || set->count == 0 || !hm_dns_static_accepts(set->type) ||
                  (i > 0 && set[-1].type >= set->type) ||
                  (out->count > 1 && set->type == HM_DNS_CNAME) ||
                  (set->count > 1 && (set->type == HM_DNS_CNAME || set->type == HM_DNS_DNAME));
         set->rdata = hm_arena_alloc(arena, in.bad ? 0 : set->count, sizeof *set->rdata);
         for (uint32_t j = 0; j < set->count && !in.bad; j++) {
-            set->rdata[j] = hm_dns_own_get(&in, arena, set->type);
+            set->rdata[j] = hm_dns_static_get(&in, arena, set->type);
         }
     }
     out->count = hm_wire_is_read(&in) ? out->count : 0;
     return out->count > 0;
 }
 
-void hm_dns_own_write(const struct hm_dns_own *own, struct hm_buf *out)
+void hm_dns_static_write(const struct hm_dns_static *own, struct hm_buf *out)
 {
-    struct hm_dns_stored_set sets[HM_DNS_OWN_TYPES_MAX];
+    struct hm_dns_stored_set sets[HM_DNS_STATIC_TYPES_MAX];
     for (uint32_t i = 0; i < own->count; i++) {
-        const struct hm_dns_own_set *set = &own->sets[i];
+        const struct hm_dns_static_set *set = &own->sets[i];
         sets[i] = (struct hm_dns_stored_set){set->type, set->ttl, set->rdata, set->count};
     }
     hm_dns_stored_sets_encode(&(struct hm_dns_stored_sets){sets, own->count}, out);
 }
 
-bool hm_dns_own_has(struct hm_bytes value, uint16_t type)
+bool hm_dns_static_has(struct hm_bytes value, uint16_t type)
 {
     struct hm_reader in = hm_reader_of(value);
-    uint32_t count = hm_wire_get_count(&in, HM_DNS_OWN_TYPES_MAX);
+    uint32_t count = hm_wire_get_count(&in, HM_DNS_STATIC_TYPES_MAX);
     for (uint32_t i = 0; i < count && !in.bad; i++) {
-        struct hm_dns_own_set set;
+        struct hm_dns_static_set set;
         get_head(&in, &set);
         if (set.type == type) {
             return !in.bad;
@@ -165,34 +165,34 @@ bool hm_dns_own_has(struct hm_bytes value, uint16_t type)
 
 /* ---- changes ---- */
 
-struct hm_dns_own_set *hm_dns_own_find(struct hm_dns_own *own, uint16_t type)
+struct hm_dns_static_set *hm_dns_static_find(struct hm_dns_static *own, uint16_t type)
 {
     return HM_FIND(own->sets, own->count, set, set->type == type);
 }
 
-static struct hm_dns_own_set *add_set(struct hm_dns_own *own, uint16_t type)
+static struct hm_dns_static_set *add_set(struct hm_dns_static *own, uint16_t type)
 {
     uint32_t at = own->count;
-    if (own->count == HM_DNS_OWN_TYPES_MAX) {
+    if (own->count == HM_DNS_STATIC_TYPES_MAX) {
         return NULL;
     }
     for (; at > 0 && own->sets[at - 1].type > type; at--) {
         own->sets[at] = own->sets[at - 1];
     }
     own->count++;
-    own->sets[at] = (struct hm_dns_own_set){.type = type};
+    own->sets[at] = (struct hm_dns_static_set){.type = type};
     return &own->sets[at];
 }
 
-void hm_dns_own_merge(struct hm_dns_own *own, const struct hm_dns_own *later)
+void hm_dns_static_merge(struct hm_dns_static *own, const struct hm_dns_static *later)
 {
-    bool alone = hm_dns_own_find(own, HM_DNS_CNAME);
+    bool alone = hm_dns_static_find(own, HM_DNS_CNAME);
     for (uint32_t i = 0; i < later->count && !alone; i++) {
-        const struct hm_dns_own_set *from = &later->sets[i];
+        const struct hm_dns_static_set *from = &later->sets[i];
         bool stays_out =
-            (from->type == HM_DNS_CNAME && own->count > 0) || hm_dns_own_find(own, from->type) ||
+            (from->type == HM_DNS_CNAME && own->count > 0) || hm_dns_static_find(own, from->type) ||
             (own->has_role_addresses && (from->type == HM_DNS_A || from->type == HM_DNS_AAAA));
-        struct hm_dns_own_set *set = stays_out ? NULL : add_set(own, from->type);
+        struct hm_dns_static_set *set = stays_out ? NULL : add_set(own, from->type);
         if (set) {
             *set = *from;
             set->capacity = 0; /* `rdata` belongs to `later` */
@@ -200,10 +200,10 @@ void hm_dns_own_merge(struct hm_dns_own *own, const struct hm_dns_own *later)
     }
 }
 
-bool hm_dns_own_add(struct hm_dns_own *own, struct hm_arena *arena, uint16_t type, uint32_t ttl,
-                    struct hm_bytes rdata)
+bool hm_dns_static_add(struct hm_dns_static *own, struct hm_arena *arena, uint16_t type,
+                       uint32_t ttl, struct hm_bytes rdata)
 {
-    struct hm_dns_own_set *set = hm_dns_own_find(own, type);
+    struct hm_dns_static_set *set = hm_dns_static_find(own, type);
     set = set ? set : add_set(own, type);
     if (!set) {
         return false;
@@ -227,9 +227,9 @@ bool hm_dns_own_add(struct hm_dns_own *own, struct hm_arena *arena, uint16_t typ
     return true;
 }
 
-bool hm_dns_own_remove(struct hm_dns_own *own, uint16_t type, struct hm_bytes rdata)
+bool hm_dns_static_remove(struct hm_dns_static *own, uint16_t type, struct hm_bytes rdata)
 {
-    struct hm_dns_own_set *set = hm_dns_own_find(own, type);
+    struct hm_dns_static_set *set = hm_dns_static_find(own, type);
     if (type == 0) {
         bool any = own->count > 0;
         own->count = 0;
@@ -249,16 +249,16 @@ bool hm_dns_own_remove(struct hm_dns_own *own, uint16_t type, struct hm_bytes rd
 
 /* ---- keys ---- */
 
-struct hm_bytes hm_dns_own_tail(struct hm_bytes tail, bool *file)
+struct hm_bytes hm_dns_static_tail(struct hm_bytes tail, bool *file)
 {
-    size_t size = strlen(HM_DNS_OWN_FILE);
-    *file = tail.size > size && memcmp(tail.data + tail.size - size, HM_DNS_OWN_FILE, size) == 0;
+    size_t size = strlen(HM_DNS_STATIC_FILE);
+    *file = tail.size > size && memcmp(tail.data + tail.size - size, HM_DNS_STATIC_FILE, size) == 0;
     tail.size -= *file ? size : 0;
     return tail;
 }
 
-const char *hm_dns_own_name(const struct hm_dns_name *name, const struct hm_dns_name *zone,
-                            char text[HM_DNS_NAME_TEXT_BYTES])
+const char *hm_dns_static_name(const struct hm_dns_name *name, const struct hm_dns_name *zone,
+                               char text[HM_DNS_NAME_TEXT_BYTES])
 {
     struct hm_dns_name within = *name;
     HM_ASSERT(hm_dns_name_labels_before(name, zone) >= 0);

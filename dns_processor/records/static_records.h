@@ -10,11 +10,11 @@
 
 #include <hivemind/base.h>
 
-#define HM_DNS_OWN_NAMES_MAX 10000u /* limit for one zone */
-#define HM_DNS_OWN_TTL_MAX   604800u
+#define HM_DNS_STATIC_NAMES_MAX 10000u /* limit for one zone */
+#define HM_DNS_STATIC_TTL_MAX   604800u
 
 /* All records of one type at one name (an RRset). */
-struct hm_dns_own_set {
+struct hm_dns_static_set {
     uint16_t type;
     uint32_t ttl;           /* common to all records (RFC 2181, section 5.2) */
     struct hm_bytes *rdata; /* sorted; names in the data are in lower case and not compressed */
@@ -23,57 +23,57 @@ struct hm_dns_own_set {
 };
 
 /* All records at one name. A CNAME record excludes all others. */
-struct hm_dns_own {
-    struct hm_dns_own_set sets[HM_DNS_OWN_TYPES_MAX]; /* ordered by type */
+struct hm_dns_static {
+    struct hm_dns_static_set sets[HM_DNS_STATIC_TYPES_MAX]; /* ordered by type */
     uint32_t count;
     bool has_role_addresses; /* the addresses come from a role, and override all others */
 };
 
 /* Returns true if static records may have this type. Returns false for types that the server
  * generates and for meta types. */
-bool hm_dns_own_takes(uint16_t type);
+bool hm_dns_static_accepts(uint16_t type);
 /* Checks the data of a record, and converts names in it to lower case. The data of unknown types
  * may be anything. */
-bool hm_dns_own_check(uint16_t type, uint8_t *rdata, size_t size);
-/* Reads length-prefixed RDATA into `arena` and validates it with hm_dns_own_check. Sets
+bool hm_dns_static_check(uint16_t type, uint8_t *rdata, size_t size);
+/* Reads length-prefixed RDATA into `arena` and validates it with hm_dns_static_check. Sets
  * `in->bad` if it is invalid. */
-struct hm_bytes hm_dns_own_get(struct hm_reader *in, struct hm_arena *arena, uint16_t type);
+struct hm_bytes hm_dns_static_get(struct hm_reader *in, struct hm_arena *arena, uint16_t type);
 
 /* Returns true if a resolver must query another zone to follow this record: a CNAME or DNAME whose
- * target is outside `zone`, or a delegation. `rdata` must have passed hm_dns_own_check. */
-bool hm_dns_own_leaves_zone(const struct hm_dns_name *zone, const struct hm_dns_name *owner,
-                            uint16_t type, struct hm_bytes rdata);
+ * target is outside `zone`, or a delegation. `rdata` must have passed hm_dns_static_check. */
+bool hm_dns_static_leaves_zone(const struct hm_dns_name *zone, const struct hm_dns_name *owner,
+                               uint16_t type, struct hm_bytes rdata);
 
 /* Returns true if answers of this type include the addresses of the target name in the
  * additional section. Sets `offset` to the position of that name in the RDATA. */
-bool hm_dns_own_finds_addresses(uint16_t type, uint16_t *offset);
+bool hm_dns_static_finds_addresses(uint16_t type, uint16_t *offset);
 
 /* Parses a TTL such as "3600" or "1h". Returns false if it is invalid, or longer than a week. */
-bool hm_dns_own_read_ttl(const char *word, uint32_t *out);
+bool hm_dns_static_read_ttl(const char *word, uint32_t *out);
 
 /* Parses an untrusted committed value into `arena`. If it is invalid, returns false and leaves
  * `out` empty. */
-bool hm_dns_own_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_own *out);
-void hm_dns_own_write(const struct hm_dns_own *own, struct hm_buf *out);
-/* Returns true if a value contains records of this type. Faster than hm_dns_own_read. */
-bool hm_dns_own_has(struct hm_bytes value, uint16_t type);
+bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_static *out);
+void hm_dns_static_write(const struct hm_dns_static *own, struct hm_buf *out);
+/* Returns true if a value contains records of this type. Faster than hm_dns_static_read. */
+bool hm_dns_static_has(struct hm_bytes value, uint16_t type);
 
 /* Adds the records of a source with lower precedence: only types that are not there yet, and
  * nothing beside a CNAME record. */
-void hm_dns_own_merge(struct hm_dns_own *own, const struct hm_dns_own *later);
+void hm_dns_static_merge(struct hm_dns_static *own, const struct hm_dns_static *later);
 
-struct hm_dns_own_set *hm_dns_own_find(struct hm_dns_own *own, uint16_t type);
+struct hm_dns_static_set *hm_dns_static_find(struct hm_dns_static *own, uint16_t type);
 /* Adds a valid record, and sets the TTL of all records of its type. Returns false if there are
  * too many types. */
-bool hm_dns_own_add(struct hm_dns_own *own, struct hm_arena *arena, uint16_t type, uint32_t ttl,
-                    struct hm_bytes rdata);
+bool hm_dns_static_add(struct hm_dns_static *own, struct hm_arena *arena, uint16_t type,
+                       uint32_t ttl, struct hm_bytes rdata);
 /* Removes one record. Empty `rdata` removes all records of the type, and type 0 removes all
  * records. Returns false if nothing matched. */
-bool hm_dns_own_remove(struct hm_dns_own *own, uint16_t type, struct hm_bytes rdata);
+bool hm_dns_static_remove(struct hm_dns_static *own, uint16_t type, struct hm_bytes rdata);
 
-/* Strips HM_DNS_OWN_FILE from the end of a key, and sets `file` if it was present. Commands and DNS
- * UPDATE cannot modify such records. */
-struct hm_bytes hm_dns_own_tail(struct hm_bytes tail, bool *file);
+/* Strips HM_DNS_STATIC_FILE from the end of a key, and sets `file` if it was present. Commands and
+ * DNS UPDATE cannot modify such records. */
+struct hm_bytes hm_dns_static_tail(struct hm_bytes tail, bool *file);
 /* Formats a name relative to its zone, as in the keys. */
-const char *hm_dns_own_name(const struct hm_dns_name *name, const struct hm_dns_name *zone,
-                            char text[HM_DNS_NAME_TEXT_BYTES]);
+const char *hm_dns_static_name(const struct hm_dns_name *name, const struct hm_dns_name *zone,
+                               char text[HM_DNS_NAME_TEXT_BYTES]);

@@ -58,17 +58,17 @@ static bool leads_to_address(const struct hm_dns_file_record *record,
     struct hm_addr addr;
     char text[HM_DNS_NAME_TEXT_BYTES];
     uint16_t at;
-    if (!hm_dns_own_finds_addresses(record->type, &at) && record->type != HM_DNS_CNAME) {
+    if (!hm_dns_static_finds_addresses(record->type, &at) && record->type != HM_DNS_CNAME) {
         return false;
     }
     name.size = (uint8_t)(record->rdata.size - at);
     memcpy(name.wire, record->rdata.data + at, name.size);
     return hm_dns_name_labels_before(&name, zone) == 4 &&
-           hm_addr_parse(hm_dns_own_name(&name, zone, text), 0, &addr);
+           hm_addr_parse(hm_dns_static_name(&name, zone, text), 0, &addr);
 }
 
-void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
-                         struct hm_conf_errors *errors)
+void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *record,
+                               struct hm_conf_errors *errors)
 {
     struct hm_dns_content *content = context;
     bool is_apex = hm_dns_name_equal(&record->name, &content->zone);
@@ -78,12 +78,12 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
         content->outside++;
         return;
     }
-    if (!content->takes_all && leave_out(content, record, is_apex)) {
+    if (!content->accepts_all && leave_out(content, record, is_apex)) {
         return;
     }
-    if (!hm_dns_own_takes(record->type) ||
-        (is_apex &&
-         (record->type == HM_DNS_CNAME || (content->takes_all && record->type == HM_DNS_DNAME)))) {
+    if (!hm_dns_static_accepts(record->type) ||
+        (is_apex && (record->type == HM_DNS_CNAME ||
+                     (content->accepts_all && record->type == HM_DNS_DNAME)))) {
         hm_conf_error(errors, &record->at, "a %s record is not allowed at this name",
                       hm_dns_type_text(record->type, type));
         return;
@@ -95,7 +95,7 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
         return;
     }
     bool is_address = leads_to_address(record, &content->zone);
-    if (is_address && content->takes_all) {
+    if (is_address && content->accepts_all) {
         hm_conf_error(errors, &record->at,
                       "the target of the %s record must be a name, not an IP address: create an A "
                       "record for the address, and use its name",
@@ -106,7 +106,7 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
     if (content->bytes_max && content->bytes > content->bytes_max) {
         return;
     }
-    hm_dns_own_name(&record->name, &content->zone, text);
+    hm_dns_static_name(&record->name, &content->zone, text);
     content->records = hm_grow(content->records, content->record_count, sizeof *content->records);
     struct hm_dns_content_record *before =
         content->record_count ? &content->records[content->record_count - 1] : NULL;
@@ -115,13 +115,13 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
     content->is_alias = content->is_alias || (is_apex && record->type == HM_DNS_DNAME);
     content->addresses += is_address;
     content->leaving +=
-        hm_dns_own_leaves_zone(&content->zone, &record->name, record->type, record->rdata);
-    content->shortened += record->ttl > HM_DNS_OWN_TTL_MAX;
+        hm_dns_static_leaves_zone(&content->zone, &record->name, record->type, record->rdata);
+    content->shortened += record->ttl > HM_DNS_STATIC_TTL_MAX;
     content->records[content->record_count++] = (struct hm_dns_content_record){
         .at = record->at,
         .name = same ? before->name : hm_arena_copy(&content->arena, hm_bytes_of_text(text)),
         .type = record->type,
-        .ttl = hm_min(record->ttl, HM_DNS_OWN_TTL_MAX),
+        .ttl = hm_min(record->ttl, HM_DNS_STATIC_TTL_MAX),
         .rdata = hm_arena_copy(&content->arena, record->rdata),
     };
 }
@@ -139,17 +139,17 @@ static int compare_records(const void *left, const void *right)
 
 /* Adds an RRset from the run of same-type records that starts at `from`. Returns the first
  * record after the run. */
-static const struct hm_dns_content_record *add_set(struct hm_dns_own *own,
+static const struct hm_dns_content_record *add_set(struct hm_dns_static *own,
                                                    const struct hm_dns_content_record *from,
                                                    const struct hm_dns_content_record *end,
                                                    struct hm_arena *arena)
 {
-    struct hm_dns_own_set *set = &own->sets[own->count++];
+    struct hm_dns_static_set *set = &own->sets[own->count++];
     const struct hm_dns_content_record *at = from;
     while (at < end && at->type == from->type) {
         at++;
     }
-    *set = (struct hm_dns_own_set){.type = from->type, .ttl = from->ttl};
+    *set = (struct hm_dns_static_set){.type = from->type, .ttl = from->ttl};
     set->rdata = hm_arena_alloc(arena, (size_t)(at - from), sizeof *set->rdata);
     for (; from < at; from++) {
         set->ttl = hm_min(set->ttl, from->ttl); /* RFC 2181, section 5.2 */
@@ -164,19 +164,19 @@ static const struct hm_dns_content_record *add_set(struct hm_dns_own *own,
 static void add_name(struct hm_dns_content *content, const struct hm_dns_content_record *first,
                      const struct hm_dns_content_record *end, struct hm_conf_errors *errors)
 {
-    struct hm_dns_own own = {0};
+    struct hm_dns_static own = {0};
     HM_LOCAL(hm_buf, value);
     HM_LOCAL(hm_arena, arena);
     const struct hm_dns_content_record *at = first;
-    while (at < end && own.count < HM_DNS_OWN_TYPES_MAX) {
+    while (at < end && own.count < HM_DNS_STATIC_TYPES_MAX) {
         at = add_set(&own, at, end, &arena);
     }
-    hm_dns_own_write(&own, &value);
-    const struct hm_dns_own_set *cname = hm_dns_own_find(&own, HM_DNS_CNAME);
-    const struct hm_dns_own_set *dname = hm_dns_own_find(&own, HM_DNS_DNAME);
-    if (at < end || value.size > HM_DNS_OWN_BYTES_MAX) {
+    hm_dns_static_write(&own, &value);
+    const struct hm_dns_static_set *cname = hm_dns_static_find(&own, HM_DNS_CNAME);
+    const struct hm_dns_static_set *dname = hm_dns_static_find(&own, HM_DNS_DNAME);
+    if (at < end || value.size > HM_DNS_STATIC_BYTES_MAX) {
         hm_conf_error(errors, &first->at, "%.*s has more than %u types, or %u KiB of records",
-                      HM_TEXT(first->name), HM_DNS_OWN_TYPES_MAX, HM_DNS_OWN_BYTES_MAX >> 10);
+                      HM_TEXT(first->name), HM_DNS_STATIC_TYPES_MAX, HM_DNS_STATIC_BYTES_MAX >> 10);
     } else if (cname && (own.count > 1 || cname->count > 1)) {
         hm_conf_error(errors, &first->at,
                       "%.*s has a CNAME, which cannot coexist with other records",
@@ -205,13 +205,13 @@ static bool is_below_dname(const struct hm_dns_content *content, struct hm_bytes
                                                          sizeof apex, hm_dns_compare_list_names);
     const uint8_t *end = name.data + name.size;
     const uint8_t *dot = memchr(name.data, '.', name.size);
-    while (dot && !(above && hm_dns_own_has(above->records, HM_DNS_DNAME))) {
+    while (dot && !(above && hm_dns_static_has(above->records, HM_DNS_DNAME))) {
         struct hm_dns_list_name key = {.name = {dot + 1, (size_t)(end - dot - 1)}};
         above = bsearch(&key, content->names, content->name_count, sizeof key,
                         hm_dns_compare_list_names);
         dot = memchr(dot + 1, '.', (size_t)(end - dot - 1));
     }
-    return above && hm_dns_own_has(above->records, HM_DNS_DNAME);
+    return above && hm_dns_static_has(above->records, HM_DNS_DNAME);
 }
 
 /* Removes names below a DNAME. RFC 6672, section 2.4, forbids them, and other servers do not
@@ -246,7 +246,7 @@ void hm_dns_content_finish(struct hm_dns_content *content, struct hm_conf_errors
         }
         add_name(content, first, at, errors);
     }
-    if (content->has_dname && !content->takes_all) {
+    if (content->has_dname && !content->accepts_all) {
         leave_out_below_dnames(content);
     }
 }

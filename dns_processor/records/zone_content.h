@@ -11,7 +11,7 @@ struct hm_dns_content_record;
  * inputs. */
 struct hm_dns_content {
     struct hm_dns_name zone;
-    bool takes_all;        /* skip nothing: the records were written for this zone */
+    bool accepts_all;      /* skip nothing: the records were written for this zone */
     bool has_servers;      /* keep the apex NS records */
     size_t bytes_max;      /* records are skipped once `bytes` exceeds this; 0: no limit */
     size_t bytes;          /* size of the records' data */
@@ -33,9 +33,10 @@ struct hm_dns_content {
     size_t name_count;
 };
 
-/* Adds a copy of a record. For hm_dns_file_reader.take; `context` is the struct hm_dns_content. */
-void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
-                         struct hm_conf_errors *errors);
+/* Adds a copy of a record. For hm_dns_file_reader.deliver; `context` is the struct hm_dns_content.
+ */
+void hm_dns_content_add_record(void *context, const struct hm_dns_file_record *record,
+                               struct hm_conf_errors *errors);
 /* Makes `names` from the records. Adds an error for each name whose records are not allowed
  * together. */
 void hm_dns_content_finish(struct hm_dns_content *content, struct hm_conf_errors *errors);

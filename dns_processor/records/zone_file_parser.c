@@ -111,7 +111,7 @@ static void put_character(struct file *file, uint8_t byte, struct hm_buf *entry)
 }
 
 /* Handles the next character. Returns true if the entry ends with it. */
-static bool take_character(struct file *file, struct open *open, struct hm_buf *entry)
+static bool handle_character(struct file *file, struct open *open, struct hm_buf *entry)
 {
     uint8_t byte = *file->next++;
     if (byte == '\n') {
@@ -164,7 +164,7 @@ static bool next_entry(struct reading *reading, struct file *file)
     hm_buf_clear(&reading->entry);
     file->at.line = 0;
     while (file->next < file->end && !ended) {
-        ended = take_character(file, &open, &reading->entry);
+        ended = handle_character(file, &open, &reading->entry);
     }
     if (!ended) {
         open.wrong = open.quote         ? "a quote is not closed at the end of the file"
@@ -182,7 +182,7 @@ static bool next_entry(struct reading *reading, struct file *file)
 }
 
 /* Returns the next word; "" at the end. */
-static const char *take_word(char **at)
+static const char *next_word(char **at)
 {
     char *word = *at + strspn(*at, " ");
     char *end = word;
@@ -198,7 +198,7 @@ static const char *take_word(char **at)
 
 static void read_origin(struct reading *reading, struct file *file, char *rest)
 {
-    const char *word = take_word(&rest);
+    const char *word = next_word(&rest);
     if (hm_dns_name_parse_below(word, &file->origin, &file->origin) != HM_OK) {
         hm_conf_error(reading->errors, &file->at, "$ORIGIN: invalid domain name");
     }
@@ -206,7 +206,7 @@ static void read_origin(struct reading *reading, struct file *file, char *rest)
 
 static void read_default_ttl(struct reading *reading, struct file *file, char *rest)
 {
-    const char *word = take_word(&rest);
+    const char *word = next_word(&rest);
     int64_t ttl = hm_dns_parse_time(word);
     if (ttl < 0) {
         hm_conf_error(reading->errors, &file->at,
@@ -218,12 +218,12 @@ static void read_default_ttl(struct reading *reading, struct file *file, char *r
 
 /* Reads an included file. Its path is relative to the folder of the including file. Afterwards the
  * previous origin and owner apply again. */
-static void include(struct reading *reading, struct file *file, char *rest)
+static void include_file(struct reading *reading, struct file *file, char *rest)
 {
     struct hm_dns_name origin = file->origin;
     struct hm_dns_name owner = reading->owner;
-    const char *name = take_word(&rest);
-    const char *word = take_word(&rest);
+    const char *name = next_word(&rest);
+    const char *word = next_word(&rest);
     const char *slash = name[0] == '/' ? NULL : strrchr(file->at.file, '/');
     size_t folder = slash ? (size_t)(slash - file->at.file) + 1 : 0;
     size_t size = strlen(name);
@@ -250,12 +250,12 @@ static void read_record(struct reading *reading, struct file *file, const char *
 
 /* Expands a $GENERATE directive. The generated text counts toward the size limit of the zone
  * files. */
-static void generate(struct reading *reading, struct file *file, char *rest)
+static void expand_generate(struct reading *reading, struct file *file, char *rest)
 {
     struct hm_dns_generate_range range;
     struct hm_dns_name owner = reading->owner;
     HM_LOCAL(hm_buf, record);
-    const char *wrong = hm_dns_generate_range_parse(take_word(&rest), &range)
+    const char *wrong = hm_dns_generate_range_parse(next_word(&rest), &range)
                             ? NULL
                             : "$GENERATE: invalid range: expected a value such as 1-9 or 0-8/2";
     size_t found = reading->errors->count + reading->errors->dropped;
@@ -276,7 +276,7 @@ static void generate(struct reading *reading, struct file *file, char *rest)
             stop_reading(reading, &file->at, TOO_LARGE);
         } else {
             char *words = (char *)record.data;
-            const char *word = take_word(&words);
+            const char *word = next_word(&words);
             read_record(reading, file, word, words);
         }
     }
@@ -293,8 +293,8 @@ static void read_directive(struct reading *reading, struct file *file, const cha
         void (*read)(struct reading *, struct file *, char *);
     } directives[] = {{"$ORIGIN", read_origin},
                       {"$TTL", read_default_ttl},
-                      {"$INCLUDE", include},
-                      {"$GENERATE", generate}};
+                      {"$INCLUDE", include_file},
+                      {"$GENERATE", expand_generate}};
     for (size_t i = 0; i < HM_COUNT(directives); i++) {
         if (strcasecmp(word, directives[i].name) == 0) {
             directives[i].read(reading, file, rest);
@@ -312,8 +312,8 @@ static void read_directive(struct reading *reading, struct file *file, const cha
 static const char *read_head(struct reading *reading, struct file *file, char **rest, int64_t *ttl)
 {
     static const char *const others[] = {"CH", "CS", "HS"};
-    const char *word = take_word(rest);
-    for (;; word = take_word(rest)) {
+    const char *word = next_word(rest);
+    for (;; word = next_word(rest)) {
         if (word[0] >= '0' && word[0] <= '9') {
             *ttl = hm_dns_parse_time(word);
             if (*ttl < 0) {
@@ -363,7 +363,7 @@ static bool read_data(struct reading *reading, struct file *file, const char *ty
                HM_OK;
     }
     good = good &&
-           (is_proof(record->type) || hm_dns_own_check(record->type, rdata->data, rdata->size));
+           (is_proof(record->type) || hm_dns_static_check(record->type, rdata->data, rdata->size));
     if (!good) {
         hm_buf_append_text(&error, error.size ? "" : "this record type is not allowed in a zone");
         hm_conf_error(reading->errors, &file->at, "%.*s", HM_TEXT(error));
@@ -419,7 +419,7 @@ static void read_record(struct reading *reading, struct file *file, const char *
                 reading->errors, &file->at,
                 "missing TTL: add one to the record, or add a line such as $TTL 1h before it");
         } else {
-            reading->reader->take(reading->reader->context, &record, reading->errors);
+            reading->reader->deliver(reading->reader->context, &record, reading->errors);
         }
     }
 }
@@ -434,7 +434,7 @@ static void read_entries(struct reading *reading, struct file *file)
         if (rest[same_owner] == '\0') {
             continue;
         }
-        const char *word = same_owner ? NULL : take_word(&rest);
+        const char *word = same_owner ? NULL : next_word(&rest);
         if (word && word[0] == '$') {
             read_directive(reading, file, word, rest);
         } else {

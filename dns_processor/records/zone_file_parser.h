@@ -26,8 +26,8 @@ struct hm_dns_file_reader {
     const char *(*open)(void *context, const char *path, size_t most, struct hm_buf *out,
                         struct stat *about);
     /* Called for every record, in the order of the file. */
-    void (*take)(void *context, const struct hm_dns_file_record *record,
-                 struct hm_conf_errors *errors);
+    void (*deliver)(void *context, const struct hm_dns_file_record *record,
+                    struct hm_conf_errors *errors);
 };
 
 /* Parses a zone file. Adds errors to `errors`, and stops after HM_CONF_ERRORS_MAX errors or when

@@ -126,7 +126,7 @@ static bool drop_reference(atomic_uint *refs)
     return atomic_fetch_sub_explicit(refs, 1, memory_order_acq_rel) == 1;
 }
 
-static inline struct hm_dns_image_node *const *children(const struct hm_dns_image_node *node)
+static inline struct hm_dns_image_node *const *child_array(const struct hm_dns_image_node *node)
 {
     return ((const struct branch *)node)->child;
 }
@@ -145,7 +145,7 @@ static inline unsigned count_bits(unsigned bits)
 }
 
 /* Returns the child index for a symbol, or the index at which that child would be inserted. */
-static inline unsigned place_of(const struct hm_dns_image_node *node, unsigned symbol)
+static inline unsigned child_index(const struct hm_dns_image_node *node, unsigned symbol)
 {
     return count_bits(node->twigs & ((1u << symbol) - 1));
 }
@@ -167,7 +167,7 @@ static void release_node(struct hm_dns_image_node *node)
 {
     if (node && drop_reference(&node->refs)) {
         for (unsigned i = 0; i < count_children(node->twigs); i++) {
-            release_node(children(node)[i]);
+            release_node(child_array(node)[i]);
         }
         hm_free(node);
     }
@@ -190,8 +190,8 @@ static struct branch *copy_branch(struct hm_dns_image_node *node, unsigned twigs
     struct branch *copy = new_branch(node->offset, twigs);
     for (unsigned symbol = 0; symbol < 16; symbol++) {
         if (node->twigs & twigs & 1u << symbol) {
-            copy->child[place_of(&copy->node, symbol)] =
-                hold_node(children(node)[place_of(node, symbol)]);
+            copy->child[child_index(&copy->node, symbol)] =
+                hold_node(child_array(node)[child_index(node, symbol)]);
         }
     }
     release_node(node);
@@ -199,7 +199,7 @@ static struct branch *copy_branch(struct hm_dns_image_node *node, unsigned twigs
 }
 
 /* Copy-on-write: returns the node if it is not shared, otherwise a copy. */
-static struct branch *own_branch(struct hm_dns_image_node *node)
+static struct branch *writable_branch(struct hm_dns_image_node *node)
 {
     return atomic_load_explicit(&node->refs, memory_order_acquire) == 1
                ? (struct branch *)node
@@ -290,7 +290,7 @@ static bool is_same(const struct hm_dns_image_name *a, const struct hm_dns_image
 static const struct entry *find_edge(const struct hm_dns_image_node *node, int side)
 {
     while (node->twigs) {
-        node = children(node)[side ? count_children(node->twigs) - 1 : 0];
+        node = child_array(node)[side ? count_children(node->twigs) - 1 : 0];
     }
     return entry_of(node);
 }
@@ -300,7 +300,7 @@ static const struct entry *find_nearest(const struct hm_dns_image_node *node, co
 {
     while (node->twigs) {
         unsigned symbol = symbol_at(key, node->offset);
-        node = children(node)[node->twigs >> symbol & 1 ? place_of(node, symbol) : 0];
+        node = child_array(node)[node->twigs >> symbol & 1 ? child_index(node, symbol) : 0];
     }
     return entry_of(node);
 }
@@ -333,15 +333,15 @@ static const struct hm_dns_image_name *find_beside(const struct hm_dns_image_nod
     const struct hm_dns_image_node *node = root;
     while (node->offset <= difference && node->twigs) {
         unsigned symbol = symbol_at(&key, node->offset);
-        unsigned before = place_of(node, symbol);
+        unsigned before = child_index(node, symbol);
         unsigned behind = before + (node->twigs >> symbol & 1);
         if (side ? behind < count_children(node->twigs) : before > 0) {
-            beside = children(node)[side ? behind : before - 1];
+            beside = child_array(node)[side ? behind : before - 1];
         }
         if (node->offset == difference) {
             return beside ? &find_edge(beside, !side)->content : NULL;
         }
-        node = children(node)[before];
+        node = child_array(node)[before];
     }
     bool behind = symbol_at(&other, difference) > symbol_at(&key, difference);
     if (difference != LEAF && behind == side) {
@@ -364,8 +364,8 @@ static struct hm_dns_image_node *put_entry(struct hm_dns_image_node *node,
                                            const struct putting *putting)
 {
     if (node->offset < putting->difference) {
-        struct branch *branch = own_branch(node);
-        unsigned place = place_of(&branch->node, symbol_at(putting->key, branch->node.offset));
+        struct branch *branch = writable_branch(node);
+        unsigned place = child_index(&branch->node, symbol_at(putting->key, branch->node.offset));
         branch->child[place] = put_entry(branch->child[place], putting);
         return &branch->node;
     }
@@ -381,7 +381,7 @@ static struct hm_dns_image_node *put_entry(struct hm_dns_image_node *node,
         branch = new_branch(putting->difference, 1u << symbol | 1u << putting->other_symbol);
         branch->child[putting->other_symbol > symbol] = node;
     }
-    branch->child[place_of(&branch->node, symbol)] = putting->entry;
+    branch->child[child_index(&branch->node, symbol)] = putting->entry;
     return &branch->node;
 }
 
@@ -392,9 +392,9 @@ static struct hm_dns_image_node *remove_entry(struct hm_dns_image_node *node, co
         release_node(node);
         return NULL;
     }
-    struct branch *branch = own_branch(node);
+    struct branch *branch = writable_branch(node);
     unsigned symbol = symbol_at(key, branch->node.offset);
-    struct hm_dns_image_node **child = &branch->child[place_of(&branch->node, symbol)];
+    struct hm_dns_image_node **child = &branch->child[child_index(&branch->node, symbol)];
     *child = remove_entry(*child, key);
     if (*child) {
         return &branch->node;
@@ -587,7 +587,7 @@ static bool names_server(const struct hm_dns_image_name *top, struct hm_bytes na
  * a cut. The zone's name servers stay visible, or a zone with a DNAME at its apex would be
  * unreachable. */
 static void hide_below(const struct hm_dns_image *image, struct hm_bytes name,
-                       struct hm_dns_image_found *found)
+                       struct hm_dns_image_match *found)
 {
     const struct hm_dns_image_name *top = image->top;
     const struct hm_dns_image_name *cut =
@@ -603,12 +603,12 @@ static void hide_below(const struct hm_dns_image *image, struct hm_bytes name,
 }
 
 void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name,
-                          struct hm_dns_image_found *found)
+                          struct hm_dns_image_match *found)
 {
     size_t apex_size = image->apex.size;
     const struct hm_dns_image_node *node = image->root;
     struct key key;
-    *found = (struct hm_dns_image_found){.encloser = hm_dns_name_bytes(&image->apex)};
+    *found = (struct hm_dns_image_match){.encloser = hm_dns_name_bytes(&image->apex)};
     if (!node) {
         return;
     }
@@ -624,7 +624,7 @@ void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name
                              ? &above->content
                              : NULL;
         }
-        node = children(node)[node->twigs >> symbol & 1 ? place_of(node, symbol) : 0];
+        node = child_array(node)[node->twigs >> symbol & 1 ? child_index(node, symbol) : 0];
     }
     const struct entry *nearest = entry_of(node);
     if (hm_bytes_equal(nearest->content.name, name)) {
@@ -644,8 +644,8 @@ void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name
 /* --- Differences ------------------------------------------------------------------------------ */
 
 /* Pushes sibling nodes onto the stack of nodes to visit. */
-static void push_place(struct hm_dns_image_walk *walk, int which,
-                       struct hm_dns_image_node *const *nodes, size_t count)
+static void push_siblings(struct hm_dns_image_walk *walk, int which,
+                          struct hm_dns_image_node *const *nodes, size_t count)
 {
     HM_ASSERT(walk->depth[which] < HM_DNS_IMAGE_DEPTH_MAX);
     walk->places[which][walk->depth[which]++] = (struct hm_dns_image_span){nodes, nodes + count};
@@ -659,7 +659,7 @@ static const struct hm_dns_image_node *next_node(const struct hm_dns_image_walk 
 }
 
 /* Pops and returns the next node to visit. */
-static const struct hm_dns_image_node *take_node(struct hm_dns_image_walk *walk, int which)
+static const struct hm_dns_image_node *pop_node(struct hm_dns_image_walk *walk, int which)
 {
     struct hm_dns_image_span *place = &walk->places[which][walk->depth[which] - 1];
     const struct hm_dns_image_node *node = *place->at++;
@@ -672,7 +672,7 @@ static void push_roots(struct hm_dns_image_walk *walk, bool hashed)
     for (int i = 0; i < 2; i++) {
         const struct hm_dns_image *image = walk->images[i];
         if (image && (hashed ? image->hashed : image->root)) {
-            push_place(walk, i, hashed ? &image->hashed : &image->root, 1);
+            push_siblings(walk, i, hashed ? &image->hashed : &image->root, 1);
         }
     }
     walk->hashed = hashed;
@@ -713,15 +713,15 @@ bool hm_dns_image_walk_next(struct hm_dns_image_walk *walk, const struct hm_dns_
             continue;
         }
         if (next[0] == next[1]) { /* shared by both images: no differences */
-            (void)take_node(walk, 0);
-            (void)take_node(walk, 1);
+            (void)pop_node(walk, 0);
+            (void)pop_node(walk, 1);
             continue;
         }
         /* Expand the node closer to the root, so that shared subtrees below it are detected. */
         int which = !next[0] || (next[1] && next[1]->offset < next[0]->offset);
         if (next[which]->twigs) {
-            const struct hm_dns_image_node *node = take_node(walk, which);
-            push_place(walk, which, children(node), count_children(node->twigs));
+            const struct hm_dns_image_node *node = pop_node(walk, which);
+            push_siblings(walk, which, child_array(node), count_children(node->twigs));
             continue;
         }
         int order =
@@ -729,8 +729,8 @@ bool hm_dns_image_walk_next(struct hm_dns_image_walk *walk, const struct hm_dns_
             : !next[1] ? -1
                        : compare_names(entry_of(next[0])->content.name,
                                        entry_of(next[1])->content.name, walk->images[1]->apex.size);
-        *before = order <= 0 ? &entry_of(take_node(walk, 0))->content : NULL;
-        *after = order >= 0 ? &entry_of(take_node(walk, 1))->content : NULL;
+        *before = order <= 0 ? &entry_of(pop_node(walk, 0))->content : NULL;
+        *after = order >= 0 ? &entry_of(pop_node(walk, 1))->content : NULL;
         if (!is_same(*before, *after)) {
             return true;
         }

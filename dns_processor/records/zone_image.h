@@ -98,7 +98,7 @@ const struct hm_dns_image_name *hm_dns_image_previous(const struct hm_dns_image 
 
 /* The result of hm_dns_image_look_up: everything needed to answer a query for a name in the
  * zone. */
-struct hm_dns_image_found {
+struct hm_dns_image_match {
     const struct hm_dns_image_name *at; /* the name itself; NULL: it has no records */
     /* The highest delegation at or above the name; NULL: none. */
     const struct hm_dns_image_name *cut;
@@ -107,7 +107,7 @@ struct hm_dns_image_found {
     struct hm_bytes encloser;
 };
 void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name,
-                          struct hm_dns_image_found *found);
+                          struct hm_dns_image_match *found);
 
 /* Returns the NSEC3 owner name that equals `name`, or else its predecessor in the circular NSEC3
  * chain. With `before`, always returns the predecessor. */

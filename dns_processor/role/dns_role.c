@@ -43,7 +43,7 @@ struct hm_dns_gathered {
 /* Adds a settings change to the batch if there are many zones. Each change takes time
  * proportional to the number of zones, so creating or loading thousands of zones would otherwise
  * stall the node. Returns true if the note was deferred. */
-static bool gather(struct hm_dns *dns, const struct hm_change_note *note)
+static bool batch_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     struct hm_dns_gathered *gathered = dns->gathered;
     hm_ms now = hm_module_now(dns->ctx);
@@ -70,7 +70,7 @@ static bool gather(struct hm_dns *dns, const struct hm_change_note *note)
 
 /* Dispatches the batch to the parts when it is due. An empty zone name makes them check all
  * zones. */
-static void tell_gathered(struct hm_dns *dns, hm_ms now)
+static void dispatch_batch(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_gathered *gathered = dns->gathered;
     HM_LOCAL(hm_buf, key);
@@ -89,9 +89,9 @@ static void tell_gathered(struct hm_dns *dns, hm_ms now)
 /* ---- module hooks ---- */
 
 /* Calls the parts that are due, and sets the timer for the next one. */
-static void look_after_parts(struct hm_dns *dns, hm_ms now)
+static void tick_subsystems(struct hm_dns *dns, hm_ms now)
 {
-    tell_gathered(dns, now);
+    dispatch_batch(dns, now);
     hm_ms next = dns->changes_wait ? dns->gathered->until : HM_NEVER;
     for (size_t i = 0; hm_dns_subsystems[i]; i++) {
         const struct hm_dns_subsystem *part = hm_dns_subsystems[i];
@@ -128,8 +128,8 @@ static void read_settings(struct hm_dns *dns, const struct hm_conf_node *section
 
 /* Applies a section that on_check has accepted. If a referenced file has since become invalid,
  * adds an error to `errors` and keeps the previous state. */
-static void configure(struct hm_dns *dns, const struct hm_conf_node *section, bool reload,
-                      struct hm_conf_errors *errors)
+static void apply_settings(struct hm_dns *dns, const struct hm_conf_node *section, bool reload,
+                           struct hm_conf_errors *errors)
 {
     /* If this section is unchanged, only reread the files that it refers to. A full
      * reconfiguration is slow with thousands of zones. */
@@ -167,7 +167,7 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
         set_state(dns, hm_dns_subsystems[i], true);
     }
     HM_DNS_CALL_SUBSYSTEMS(init, dns)
-    configure(dns, section, false, &errors);
+    apply_settings(dns, section, false, &errors);
     hm_conf_errors_print(&errors, error);
     return errors.count == 0 ? HM_OK : HM_BAD_CONFIG;
 }
@@ -177,12 +177,12 @@ static void on_reload(struct hm_module_ctx *ctx, const struct hm_conf_node *sect
 {
     struct hm_dns *dns = hm_module_state(ctx);
     HM_LOCAL(hm_conf_errors, errors);
-    configure(dns, section, true, &errors);
+    apply_settings(dns, section, true, &errors);
     if (errors.count) {
         hm_module_log(ctx, HM_LOG_ERROR, "settings unchanged", "reason=\"%s\"",
                       errors.items[0].text);
     }
-    look_after_parts(dns, hm_module_now(ctx));
+    tick_subsystems(dns, hm_module_now(ctx));
 }
 
 static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
@@ -195,19 +195,19 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
             return status;
         }
     }
-    look_after_parts(dns, hm_module_now(ctx));
+    tick_subsystems(dns, hm_module_now(ctx));
     return HM_OK;
 }
 
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     struct hm_dns *dns = hm_module_state(ctx);
-    if (gather(dns, note)) { /* handled once, at the end of this event loop iteration */
+    if (batch_change(dns, note)) { /* handled once, at the end of this event loop iteration */
         hm_module_wake(ctx, hm_module_now(ctx));
         return;
     }
     HM_DNS_CALL_SUBSYSTEMS(changed, dns, note)
-    look_after_parts(dns, hm_module_now(ctx));
+    tick_subsystems(dns, hm_module_now(ctx));
 }
 
 static bool on_serves(struct hm_module_ctx *ctx)
@@ -220,29 +220,29 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
 {
     struct hm_dns *dns = hm_module_state(ctx);
     bool taken = false;
-    HM_DNS_ASK_SUBSYSTEMS(taken, written, dns, write, answer)
-    look_after_parts(dns, hm_module_now(ctx));
+    HM_DNS_OFFER_TO_SUBSYSTEMS(taken, written, dns, write, answer)
+    tick_subsystems(dns, hm_module_now(ctx));
 }
 
 static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
 {
     struct hm_dns *dns = hm_module_state(ctx);
     bool taken = hm_clock_answered(&dns->clock, ctx, ask, reply);
-    HM_DNS_ASK_SUBSYSTEMS(taken, answered, dns, ask, reply)
-    look_after_parts(dns, hm_module_now(ctx));
+    HM_DNS_OFFER_TO_SUBSYSTEMS(taken, answered, dns, ask, reply)
+    tick_subsystems(dns, hm_module_now(ctx));
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     struct hm_dns *dns = hm_module_state(ctx);
     bool taken = false;
-    HM_DNS_ASK_SUBSYSTEMS(taken, asked, dns, question)
-    look_after_parts(dns, hm_module_now(ctx));
+    HM_DNS_OFFER_TO_SUBSYSTEMS(taken, requested, dns, request)
+    tick_subsystems(dns, hm_module_now(ctx));
 }
 
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
-    look_after_parts(hm_module_state(ctx), now);
+    tick_subsystems(hm_module_state(ctx), now);
 }
 
 static void on_status(struct hm_module_ctx *ctx)
@@ -277,22 +277,22 @@ static void on_fini(struct hm_module_ctx *ctx)
 /* The handlers authorize the requests for keys and ACME challenges, because the required privilege
  * depends on the action and on the sender's role. */
 static const struct hm_request_type requests[] = {
-    {HM_DNS_ASK_ZONES, "list zones", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNS_ASK_CONTENT, "zone content", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNS_ASK_RECORDS, "list records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNS_ASK_EXPORT, "export", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNS_ASK_WHY, "explain", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNS_ASK_FORGET, "delete zone", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_ASK_EDIT, "edit records", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_ASK_IMPORT, "import", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_ASK_SERIAL, "set serial", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_ASK_COMMIT, "commit zone", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_ASK_TRANSFER, "transfer", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_ASK_NOTIFY, "notify", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_ASK_KEY, "TSIG key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNSSEC_ASK, "DNSSEC key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_ZONES, "list zones", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_CONTENT, "zone content", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_RECORDS, "list records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_EXPORT, "export", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_WHY, "explain", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_FORGET, "delete zone", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_REQUEST_EDIT, "edit records", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_REQUEST_IMPORT, "import", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_REQUEST_SERIAL, "set serial", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_REQUEST_COMMIT, "commit zone", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_REQUEST_TRANSFER, "transfer", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_REQUEST_NOTIFY, "notify", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_DNS_REQUEST_KEY, "TSIG key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_DNSSEC_REQUEST, "DNSSEC key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_CHALLENGE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
-    {HM_DNS_ASK_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_ANNOUNCED, "shadowed records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_CLAIMS, "rejected virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_TRANSFERS, "transfer states", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -326,7 +326,7 @@ const struct hm_module hm_module = {
     .change = on_change,
     .is_serving = on_serves,
     .requests = requests,
-    .role_request = on_asked,
+    .role_request = on_role_request,
     .role_reply = on_answered,
     .written = on_written,
     .tick = on_tick,

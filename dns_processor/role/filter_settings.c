@@ -89,8 +89,8 @@ static void end_filters(struct hm_dns *dns)
     hm_dns_filters_free(dns->filter_settings->filters);
 }
 
-const struct hm_dns_subsystem hm_dns_part_filter_settings = {
-    .keeps = HM_DNS_KEEPS(filter_settings),
+const struct hm_dns_subsystem hm_dns_subsystem_filter_settings = {
+    .keeps = HM_DNS_STATE(filter_settings),
     .configure = replace_filters,
     .start = start_filters,
     .tick = tick_filters,

@@ -96,17 +96,17 @@ static enum hm_status open_address(struct hm_dns *dns, struct refused *one, stru
 {
     const struct hm_dns_listen_addresses *listening = dns->listen_addresses;
     const struct hm_addr *addr = &one->addr;
-    const struct refused *told = HM_FIND(listening->refused, listening->refused_count, before,
-                                         hm_addr_equal(&before->addr, addr));
+    const struct refused *reported = HM_FIND(listening->refused, listening->refused_count, before,
+                                             hm_addr_equal(&before->addr, addr));
     hm_ms now = hm_module_now(dns->ctx);
-    one->taken_at = told ? told->taken_at : 0;
+    one->taken_at = reported ? reported->taken_at : 0;
     if (one->taken_at && now < one->taken_at + RESTART_MS) {
         struct hm_addr at = *addr;
         HM_AUTO_CLOSE int fd = hm_dns_socket_udp(&at, true, NULL);
         one->taken_at = fd < 0 ? now : one->taken_at;
         return HM_BUSY;
     }
-    enum hm_status status = hm_dns_server_open(dns->server, addr, told ? NULL : error);
+    enum hm_status status = hm_dns_server_open(dns->server, addr, reported ? NULL : error);
     one->taken_at = status == HM_BUSY ? now : 0;
     if (status == HM_OK && hm_dns_machine_has(addr)) {
         hm_module_log(dns->ctx, HM_LOG_INFO, "dns listening", "addr=%s", HM_ADDR_TEXT(addr));
@@ -114,7 +114,7 @@ static enum hm_status open_address(struct hm_dns *dns, struct refused *one, stru
         hm_module_log(dns->ctx, HM_LOG_WARN, "dns address not assigned yet",
                       "addr=%s next=\"serves queries when this machine gets the address\"",
                       HM_ADDR_TEXT(addr));
-    } else if (!told) {
+    } else if (!reported) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "dns cannot listen", "addr=%s reason=\"%.*s\"",
                       HM_ADDR_TEXT(addr), HM_TEXT(*error));
     }
@@ -131,7 +131,7 @@ static void close_gone(struct hm_dns_server *server, const struct hm_addr *addre
     }
 }
 
-static void tell_silence(struct hm_module_ctx *ctx, const struct hm_buf *error)
+static void log_not_listening(struct hm_module_ctx *ctx, const struct hm_buf *error)
 {
     hm_module_log(ctx, HM_LOG_ERROR, "dns server cannot start", "reason=\"%.*s\"", HM_TEXT(*error));
 }
@@ -170,7 +170,7 @@ static enum hm_status follow_addresses(struct hm_dns *dns, struct hm_buf *error)
     hm_buf_clear(error);
     status = hm_dns_server_run(dns->server, error);
     if (status != HM_OK) {
-        tell_silence(dns->ctx, error);
+        log_not_listening(dns->ctx, error);
     }
     return status;
 }
@@ -310,7 +310,7 @@ void hm_dns_listening_answer(struct hm_dns *dns)
     }
     if (dns->server && hm_dns_server_holds(dns->server) &&
         hm_dns_server_release(dns->server, &error) != HM_OK) {
-        tell_silence(dns->ctx, &error);
+        log_not_listening(dns->ctx, &error);
     }
 }
 
@@ -354,7 +354,7 @@ static void append_address(struct hm_buf *list, const struct hm_addr *addr)
 
 /* Reports `listen` addresses that the machine does not have (a standby address or a typo), and
  * addresses that another process is using. */
-static void tell_silent(struct hm_dns *dns)
+static void report_missing_addresses(struct hm_dns *dns)
 {
     const struct hm_dns_listen_addresses *listening = dns->listen_addresses;
     HM_LOCAL(hm_buf, absent);
@@ -379,17 +379,17 @@ static void tell_silent(struct hm_dns *dns)
     }
 }
 
-static void tell_facts(struct hm_dns *dns)
+static void report_status_fields(struct hm_dns *dns)
 {
     if (!dns->server) {
         return;
     }
-    tell_silent(dns);
+    report_missing_addresses(dns);
     struct hm_dns_counters counters = hm_dns_server_counters(dns->server);
     const struct {
         const char *name;
         uint64_t value;
-    } facts[] = {
+    } details[] = {
         {"dns.queries", hm_dns_counters_queries(&counters)},
         {"dns.over_tcp", counters.over_tcp},
         {"dns.truncated", counters.truncated},
@@ -400,8 +400,9 @@ static void tell_facts(struct hm_dns *dns)
         {"dns.formerr", hm_dns_counters_of(&counters, HM_DNS_FORMERR)},
         {"dns.servfail", hm_dns_counters_of(&counters, HM_DNS_SERVFAIL)},
     };
-    for (size_t i = 0; i < HM_COUNT(facts); i++) {
-        hm_module_status_field(dns->ctx, facts[i].name, "%llu", (unsigned long long)facts[i].value);
+    for (size_t i = 0; i < HM_COUNT(details); i++) {
+        hm_module_status_field(dns->ctx, details[i].name, "%llu",
+                               (unsigned long long)details[i].value);
     }
 }
 
@@ -411,11 +412,11 @@ static void end_listening(struct hm_dns *dns)
     hm_free(dns->self.addresses);
 }
 
-const struct hm_dns_subsystem hm_dns_part_listen_addresses = {
-    .keeps = HM_DNS_KEEPS(listen_addresses),
+const struct hm_dns_subsystem hm_dns_subsystem_listen_addresses = {
+    .keeps = HM_DNS_STATE(listen_addresses),
     .start = start_listening,
     .tick = look_at_addresses,
     .deadline = listening_deadline,
-    .status = tell_facts,
+    .status = report_status_fields,
     .fini = end_listening,
 };

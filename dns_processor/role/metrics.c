@@ -26,8 +26,8 @@ static const char *zone_text(const struct hm_dns_zone_numbers *zones, size_t zon
     return hm_dns_name_format(&zones->names[zone], text);
 }
 
-static void tell_zone(struct hm_module_ctx *ctx, const char *zone,
-                      const uint64_t answers[HM_DNS_COUNTED_TYPES][HM_DNS_COUNTED_CODES])
+static void report_zone(struct hm_module_ctx *ctx, const char *zone,
+                        const uint64_t answers[HM_DNS_COUNTED_TYPES][HM_DNS_COUNTED_CODES])
 {
     for (size_t type = 0; type < HM_DNS_COUNTED_TYPES; type++) {
         for (size_t code = 0; code < HM_DNS_COUNTED_CODES; code++) {
@@ -41,7 +41,7 @@ static void tell_zone(struct hm_module_ctx *ctx, const char *zone,
     }
 }
 
-static void tell_metrics(struct hm_dns *dns)
+static void report_metrics(struct hm_dns *dns)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     if (!dns->server) {
@@ -49,7 +49,7 @@ static void tell_metrics(struct hm_dns *dns)
     }
     struct hm_dns_counters counters = hm_dns_server_counters(dns->server);
     for (size_t zone = 0; zone < dns->counted.count; zone++) {
-        tell_zone(dns->ctx, zone_text(&dns->counted, zone, text), counters.answers[zone]);
+        report_zone(dns->ctx, zone_text(&dns->counted, zone, text), counters.answers[zone]);
     }
     hm_module_metric(dns->ctx, &over_tcp, NULL, 0, counters.over_tcp);
     hm_module_metric(dns->ctx, &truncated, NULL, 0, counters.truncated);
@@ -57,4 +57,4 @@ static void tell_metrics(struct hm_dns *dns)
     hm_module_metric(dns->ctx, &withheld, NULL, 0, counters.withheld);
 }
 
-const struct hm_dns_subsystem hm_dns_part_metrics = {.metrics = tell_metrics};
+const struct hm_dns_subsystem hm_dns_subsystem_metrics = {.metrics = report_metrics};

@@ -3,25 +3,25 @@
 #include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"
 
-#define PEER_WAIT_MS   5000u
-#define ANSWER_WAIT_MS 1500u /* shorter than the command's timeout */
-#define ASKING_MAX     24u
+#define PEER_WAIT_MS     5000u
+#define ANSWER_WAIT_MS   1500u /* shorter than the command's timeout */
+#define PEER_QUERIES_MAX 24u
 
 /* A command that is waiting for replies from peers. */
-struct asking {
+struct requesting {
     const struct hm_dns_survey *survey;
     uint64_t token;
     json_t *found;
     struct {
         uint64_t ask; /* 0 once the peer has replied */
         struct hm_name node;
-    } * asked;
-    size_t asked_count;
+    } * requested;
+    size_t queried_count;
     size_t missing;
 };
 
 struct hm_dns_peers {
-    struct asking asking[ASKING_MAX];
+    struct requesting requesting[PEER_QUERIES_MAX];
     size_t count;
 };
 
@@ -34,98 +34,100 @@ static bool is_peer(const struct hm_dns *dns, const struct hm_module_member *mem
 /* Sends `ask` to the next DNS peer and advances `cursor`, which starts at 0. Fills in the role
  * and node of `ask`. Returns the peer and stores the request number, or returns NULL if no peer
  * is left. */
-static const struct hm_module_member *
-ask_next_peer(struct hm_dns *dns, size_t *cursor, struct hm_outgoing_request ask, uint64_t *number)
+static const struct hm_module_member *query_next_peer(struct hm_dns *dns, size_t *cursor,
+                                                      struct hm_outgoing_request request,
+                                                      uint64_t *number)
 {
     const struct hm_module_member *member;
-    ask.role = HM_DNS_ROLE;
+    request.role = HM_DNS_ROLE;
     do {
         member = hm_module_next_member(dns->ctx, cursor);
-        ask.node = member ? member->id : ask.node;
+        request.node = member ? member->id : request.node;
     } while (member &&
-             (!is_peer(dns, member) || hm_module_request(dns->ctx, &ask, number) != HM_OK));
+             (!is_peer(dns, member) || hm_module_request(dns->ctx, &request, number) != HM_OK));
     return member;
 }
 
-bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request *question)
+bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request *request)
 {
-    const struct hm_module_member *asker = hm_module_find_member(dns->ctx, &question->from);
-    return asker && is_peer(dns, asker);
+    const struct hm_module_member *requester = hm_module_find_member(dns->ctx, &request->from);
+    return requester && is_peer(dns, requester);
 }
 
-size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_role_request *question, size_t all)
+size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_role_request *request, size_t all)
 {
-    const struct hm_module_member *asker = hm_module_find_member(dns->ctx, &question->from);
-    bool has_all = hm_id_is_none(&question->from) ||
-                   (asker && (hm_module_member_has_role(asker, "control") ||
-                              hm_module_member_has_role(asker, "dc") ||
-                              hm_module_member_has_role(asker, HM_DNS_ROLE) ||
-                              hm_module_member_has_role(asker, "nginx")));
+    const struct hm_module_member *requester = hm_module_find_member(dns->ctx, &request->from);
+    bool has_all = hm_id_is_none(&request->from) ||
+                   (requester && (hm_module_member_has_role(requester, "control") ||
+                                  hm_module_member_has_role(requester, "dc") ||
+                                  hm_module_member_has_role(requester, HM_DNS_ROLE) ||
+                                  hm_module_member_has_role(requester, "nginx")));
     return has_all ? all : all / 4;
 }
 
-void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_role_request *question)
+void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_role_request *request)
 {
     uint64_t number;
     size_t cursor = 0;
-    struct hm_outgoing_request ask = {
-        .number = question->number, .body = question->body, .timeout_ms = PEER_WAIT_MS};
-    bool is_over = hm_dns_is_from_peer(dns, question);
+    struct hm_outgoing_request parameters = {
+        .number = request->number, .body = request->body, .timeout_ms = PEER_WAIT_MS};
+    bool is_over = hm_dns_is_from_peer(dns, request);
     while (!is_over) { /* a peer that misses this catches up later */
-        is_over = !ask_next_peer(dns, &cursor, ask, &number);
+        is_over = !query_next_peer(dns, &cursor, parameters, &number);
     }
 }
 
 /* ---- requests that collect replies ---- */
 
-static void end_asking(struct hm_dns_peers *peers, struct asking *asking)
+static void end_peer_query(struct hm_dns_peers *peers, struct requesting *requesting)
 {
-    json_decref(asking->found);
-    hm_free(asking->asked);
-    *asking = peers->asking[--peers->count];
+    json_decref(requesting->found);
+    hm_free(requesting->requested);
+    *requesting = peers->requesting[--peers->count];
 }
 
-static void answer_command(struct hm_dns *dns, struct asking *asking)
+static void answer_command(struct hm_dns *dns, struct requesting *requesting)
 {
-    asking->survey->end(dns, asking->token, json_incref(asking->found));
-    end_asking(dns->peers, asking);
+    requesting->survey->end(dns, requesting->token, json_incref(requesting->found));
+    end_peer_query(dns->peers, requesting);
 }
 
-void hm_dns_ask_peers(struct hm_dns *dns, const struct hm_role_request *question,
-                      const struct hm_dns_survey *survey, json_t *found)
+void hm_dns_query_peers(struct hm_dns *dns, const struct hm_role_request *request,
+                        const struct hm_dns_survey *survey, json_t *found)
 {
     struct hm_dns_peers *peers = dns->peers;
-    struct hm_outgoing_request ask = {
-        .number = question->number, .body = question->body, .timeout_ms = ANSWER_WAIT_MS};
+    struct hm_outgoing_request parameters = {
+        .number = request->number, .body = request->body, .timeout_ms = ANSWER_WAIT_MS};
     const struct hm_module_member *member;
     uint64_t number;
-    if (peers->count >= hm_dns_room_for(dns, question, ASKING_MAX)) {
-        hm_dns_reply(dns, question->token, HM_BUSY,
+    if (peers->count >= hm_dns_room_for(dns, request, PEER_QUERIES_MAX)) {
+        hm_dns_reply(dns, request->token, HM_BUSY,
                      "too many commands are waiting for the DNS nodes: try again");
         json_decref(found);
         return;
     }
-    struct asking *asking = &peers->asking[peers->count++];
-    *asking = (struct asking){.survey = survey, .token = question->token, .found = found};
-    for (size_t cursor = 0; (member = ask_next_peer(dns, &cursor, ask, &number));) {
-        HM_APPEND(asking->asked, asking->asked_count).ask = number;
-        asking->asked[asking->missing++].node = member->name;
+    struct requesting *requesting = &peers->requesting[peers->count++];
+    *requesting = (struct requesting){.survey = survey, .token = request->token, .found = found};
+    for (size_t cursor = 0; (member = query_next_peer(dns, &cursor, parameters, &number));) {
+        HM_APPEND(requesting->requested, requesting->queried_count).ask = number;
+        requesting->requested[requesting->missing++].node = member->name;
     }
-    if (asking->missing == 0) {
-        answer_command(dns, asking);
+    if (requesting->missing == 0) {
+        answer_command(dns, requesting);
     }
 }
 
-static bool take_answer(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply)
+static bool handle_reply(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply)
 {
-    HM_EACH(dns->peers->asking, dns->peers->count, asking) {
-        for (size_t j = 0; j < asking->asked_count; j++) {
-            if (asking->asked[j].ask == ask) {
-                asking->asked[j].ask = 0;
-                asking->missing--;
-                if (asking->survey->add(asking->found, &asking->asked[j].node, reply) ||
-                    asking->missing == 0) {
-                    answer_command(dns, asking);
+    HM_EACH(dns->peers->requesting, dns->peers->count, requesting) {
+        for (size_t j = 0; j < requesting->queried_count; j++) {
+            if (requesting->requested[j].ask == ask) {
+                requesting->requested[j].ask = 0;
+                requesting->missing--;
+                if (requesting->survey->add(requesting->found, &requesting->requested[j].node,
+                                            reply) ||
+                    requesting->missing == 0) {
+                    answer_command(dns, requesting);
                 }
                 return true;
             }
@@ -137,12 +139,12 @@ static bool take_answer(struct hm_dns *dns, uint64_t ask, const struct hm_reply 
 static void end_peers(struct hm_dns *dns)
 {
     while (dns->peers->count) {
-        end_asking(dns->peers, dns->peers->asking);
+        end_peer_query(dns->peers, dns->peers->requesting);
     }
 }
 
-const struct hm_dns_subsystem hm_dns_part_peers = {
-    .keeps = HM_DNS_KEEPS(peers),
-    .answered = take_answer,
+const struct hm_dns_subsystem hm_dns_subsystem_peers = {
+    .keeps = HM_DNS_STATE(peers),
+    .answered = handle_reply,
     .fini = end_peers,
 };

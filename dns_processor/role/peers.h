@@ -7,14 +7,13 @@
 struct hm_dns;
 
 /* Returns true if a peer sent this request. Such a request must not be forwarded again. */
-bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request *question);
+bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_role_request *request);
 
 /* Returns how many of `all` slots for pending requests the sender may fill. Any host can send
  * requests, so most slots are reserved for the senders that change zones. */
-size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_role_request *question,
-                       size_t all);
+size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_role_request *request, size_t all);
 /* Forwards a request to all peers and ignores their replies. Does nothing if a peer sent it. */
-void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_role_request *question);
+void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_role_request *request);
 
 /* Callbacks that combine the replies to a request that was forwarded to all peers. */
 struct hm_dns_survey {
@@ -25,5 +24,5 @@ struct hm_dns_survey {
 };
 /* Forwards a request to all peers and collects the replies. Takes ownership of `found`, the
  * local result. */
-void hm_dns_ask_peers(struct hm_dns *dns, const struct hm_role_request *question,
-                      const struct hm_dns_survey *survey, json_t *found);
+void hm_dns_query_peers(struct hm_dns *dns, const struct hm_role_request *request,
+                        const struct hm_dns_survey *survey, json_t *found);

@@ -54,41 +54,41 @@ void hm_dns_reply_json(struct hm_dns *dns, uint64_t token, json_t *json)
     json_decref(json);
 }
 
-hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_role_request *question,
+hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_role_request *request,
                          uint32_t wait_ms)
 {
-    uint32_t most_ms = hm_id_is_none(&question->from) ? WAIT_MOST_MS : WAIT_PASSED_ON_MS;
+    uint32_t most_ms = hm_id_is_none(&request->from) ? WAIT_MOST_MS : WAIT_PASSED_ON_MS;
     return hm_module_now(dns->ctx) + hm_min(wait_ms ? wait_ms : WAIT_DEFAULT_MS, most_ms);
 }
 
-static struct command *add_command(struct hm_dns *dns, const struct hm_role_request *question,
+static struct command *add_command(struct hm_dns *dns, const struct hm_role_request *request,
                                    hm_ms until, hm_dns_try *answer)
 {
     struct hm_dns_replies *replies = dns->replies;
-    if (replies->count >= hm_dns_room_for(dns, question, COMMANDS_MAX)) {
-        hm_dns_reply(dns, question->token, HM_BUSY,
+    if (replies->count >= hm_dns_room_for(dns, request, COMMANDS_MAX)) {
+        hm_dns_reply(dns, request->token, HM_BUSY,
                      "too many commands are waiting for this node: try again");
         return NULL;
     }
     struct command *command = &replies->items[replies->count++];
-    *command = (struct command){.question = *question, .until = until, .answer = answer};
+    *command = (struct command){.question = *request, .until = until, .answer = answer};
     command->question.role = HM_DNS_ROLE;
-    command->question.body = answer ? hm_bytes_copy(question->body) : (struct hm_bytes){0};
+    command->question.body = answer ? hm_bytes_copy(request->body) : (struct hm_bytes){0};
     return command;
 }
 
-void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until,
+void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until,
                             hm_dns_try *answer)
 {
-    (void)add_command(dns, question, until, answer);
+    (void)add_command(dns, request, until, answer);
     dns->replies->look_at = 0;
 }
 
-void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_role_request *question,
+void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_role_request *request,
                                const struct hm_module_write *write, hm_ms until,
                                const struct hm_dns_written *then)
 {
-    struct command *command = add_command(dns, question, until, then->again);
+    struct command *command = add_command(dns, request, until, then->again);
     if (command) {
         command->write = hm_module_write(dns->ctx, write, until);
         command->needs_change = true;
@@ -108,14 +108,14 @@ static void end_command(struct hm_dns_replies *replies, struct command *command)
 
 /* ---- role hooks ---- */
 
-static bool tell_written(struct hm_dns *dns, const struct hm_role_request *question, hm_ms)
+static bool reply_written(struct hm_dns *dns, const struct hm_role_request *request, hm_ms)
 {
-    const struct command *command = (const void *)question; /* `question` is the first field */
-    hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.index = command->index});
+    const struct command *command = (const void *)request; /* `request` is the first field */
+    hm_module_reply(dns->ctx, request->token, &(struct hm_reply){.index = command->index});
     return true;
 }
 
-static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *result)
+static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *result)
 {
     struct hm_dns_replies *replies = dns->replies;
     struct command *command = HM_FIND(replies->items, replies->count, one, one->write == write);
@@ -128,7 +128,7 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
     if (tries_again || (result->status == HM_OK && result->index > hm_module_index(dns->ctx))) {
         if (!tries_again) { /* delay the reply so that clients can read their writes */
             command->then.again = NULL;
-            command->answer = tell_written;
+            command->answer = reply_written;
         }
         command->write = 0;
         command->index = result->index;
@@ -149,7 +149,7 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
     return true;
 }
 
-static void see_change(struct hm_dns *dns, const struct hm_change_note *)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *)
 {
     for (size_t i = 0; i < dns->replies->count; i++) {
         dns->replies->items[i].needs_change = false;
@@ -195,10 +195,10 @@ static void end_commands(struct hm_dns *dns)
     }
 }
 
-const struct hm_dns_subsystem hm_dns_part_replies = {
-    .keeps = HM_DNS_KEEPS(replies),
-    .changed = see_change,
-    .written = see_written,
+const struct hm_dns_subsystem hm_dns_subsystem_replies = {
+    .keeps = HM_DNS_STATE(replies),
+    .changed = on_change,
+    .written = on_written,
     .tick = look_at_commands,
     .deadline = next_look,
     .fini = end_commands,

@@ -15,9 +15,9 @@ void hm_dns_reply_json(struct hm_dns *dns, uint64_t token, json_t *json);
 
 /* Replies to a command, or returns false if that is not possible yet. Must reply once `until`
  * has passed. */
-typedef bool hm_dns_try(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until);
+typedef bool hm_dns_try(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until);
 /* Defers a reply: calls `answer` soon, and repeatedly until it returns true. */
-void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until,
+void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until,
                             hm_dns_try *answer);
 
 /* Specifies how to reply to a command after its write. The strings must be literals. */
@@ -35,10 +35,10 @@ struct hm_dns_written {
     struct hm_reply found;
 };
 /* Submits a write for a command, and replies with the result. */
-void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_role_request *question,
+void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_role_request *request,
                                const struct hm_module_write *write, hm_ms until,
                                const struct hm_dns_written *then);
 
 /* Returns the deadline of a request: the requested timeout, capped by the node's limits. */
-hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_role_request *question,
+hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_role_request *request,
                          uint32_t wait_ms);

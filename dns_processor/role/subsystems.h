@@ -48,14 +48,14 @@ struct hm_dns {
 
     /* ---- private state: one field per part, named after the part ---- */
     struct hm_dns_gathered *gathered; /* dns_role.c */
-#define PART(name) struct hm_dns_##name *name;
+#define SUBSYSTEM(name) struct hm_dns_##name *name;
 #include "dns_processor/role/subsystems.def"
-#undef PART
+#undef SUBSYSTEM
 };
 
 /* Describes the field of struct hm_dns that points to a part's private state. The state is
  * allocated and zeroed before the first hook, and freed after the last hook. */
-#define HM_DNS_KEEPS(field)                                                 \
+#define HM_DNS_STATE(field)                                                 \
     {                                                                       \
         offsetof(struct hm_dns, field), sizeof *((struct hm_dns *)0)->field \
     }
@@ -80,7 +80,7 @@ struct hm_dns_subsystem {
      * change. */
     void (*changed)(struct hm_dns *dns, const struct hm_change_note *note);
     /* Handles a request to the dns role. Returns false if the request is for another part. */
-    bool (*asked)(struct hm_dns *dns, const struct hm_role_request *question);
+    bool (*requested)(struct hm_dns *dns, const struct hm_role_request *request);
     /* Handle the result of a write, and the reply to a request that this node sent. Both return
      * false if the write or request belongs to another part. */
     bool (*written)(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer);
@@ -108,19 +108,19 @@ struct hm_dns_subsystem {
 extern const struct hm_dns_subsystem *const hm_dns_subsystems[]; /* NULL at the end */
 
 /* Calls a function of each part that has it, in the order of the table. */
-#define HM_DNS_CALL_SUBSYSTEMS(function, ...)                         \
-    for (size_t part_at = 0; hm_dns_subsystems[part_at]; part_at++) { \
-        if (hm_dns_subsystems[part_at]->function) {                   \
-            hm_dns_subsystems[part_at]->function(__VA_ARGS__);        \
-        }                                                             \
+#define HM_DNS_CALL_SUBSYSTEMS(function, ...)                                        \
+    for (size_t subsystem_at = 0; hm_dns_subsystems[subsystem_at]; subsystem_at++) { \
+        if (hm_dns_subsystems[subsystem_at]->function) {                             \
+            hm_dns_subsystems[subsystem_at]->function(__VA_ARGS__);                  \
+        }                                                                            \
     }
 /* Like HM_DNS_CALL_SUBSYSTEMS, but stops when a part returns true. */
-#define HM_DNS_ASK_SUBSYSTEMS(taken, function, ...)                               \
-    for (size_t part_at = 0; !(taken) && hm_dns_subsystems[part_at]; part_at++) { \
-        (taken) = hm_dns_subsystems[part_at]->function &&                         \
-                  hm_dns_subsystems[part_at]->function(__VA_ARGS__);              \
+#define HM_DNS_OFFER_TO_SUBSYSTEMS(taken, function, ...)                                         \
+    for (size_t subsystem_at = 0; !(taken) && hm_dns_subsystems[subsystem_at]; subsystem_at++) { \
+        (taken) = hm_dns_subsystems[subsystem_at]->function &&                                   \
+                  hm_dns_subsystems[subsystem_at]->function(__VA_ARGS__);                        \
     }
 
-#define PART(name) extern const struct hm_dns_subsystem hm_dns_part_##name;
+#define SUBSYSTEM(name) extern const struct hm_dns_subsystem hm_dns_subsystem_##name;
 #include "dns_processor/role/subsystems.def"
-#undef PART
+#undef SUBSYSTEM

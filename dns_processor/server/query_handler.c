@@ -19,7 +19,7 @@
 
 /* Returns the index of the record at position `nth` of an answer. Preferred records come first.
  * Each group is rotated by the fraction `rotation` / 2^32 of its length. */
-static uint32_t rotated(const struct hm_dns_rrset *set, uint32_t nth, uint32_t rotation)
+static uint32_t rotated_index(const struct hm_dns_rrset *set, uint32_t nth, uint32_t rotation)
 {
     bool preferred = nth < set->preferred;
     uint32_t first = preferred ? 0 : set->preferred;
@@ -55,7 +55,7 @@ static bool append_extras(struct hm_dns_reply *reply, size_t answer_at,
                           const struct hm_dns_rrset *set, uint32_t taken, uint32_t rotation)
 {
     for (uint32_t nth = 0; nth < taken; nth++) {
-        uint32_t i = rotated(set, nth, rotation);
+        uint32_t i = rotated_index(set, nth, rotation);
         struct hm_bytes record = hm_dns_rrset_record(set, i);
         struct hm_bytes target = {record.data + set->target_offset,
                                   record.size - set->target_offset};
@@ -103,16 +103,18 @@ static struct hm_bytes target_of(const struct hm_dns_rrset *set, uint32_t i)
 
 /* Appends the addresses of the targets, looked up in the map. Static records have no precomputed
  * additional records, because their targets may be services, whose addresses change. */
-static bool append_found(struct hm_dns_reply *reply, const struct hm_dns_map *map, size_t answer_at,
-                         const struct hm_dns_rrset *set, uint32_t taken, uint32_t rotation)
+static bool append_target_addresses(struct hm_dns_reply *reply, const struct hm_dns_map *map,
+                                    size_t answer_at, const struct hm_dns_rrset *set,
+                                    uint32_t taken, uint32_t rotation)
 {
     for (uint32_t nth = 0; nth < taken; nth++) {
-        uint32_t i = rotated(set, nth, rotation);
+        uint32_t i = rotated_index(set, nth, rotation);
         struct hm_bytes target = target_of(set, i);
         bool repeated = false;
         for (uint32_t before = nth > TARGETS_COMPARED ? nth - TARGETS_COMPARED : 0; before < nth;
              before++) {
-            repeated |= hm_bytes_equal(target, target_of(set, rotated(set, before, rotation)));
+            repeated |=
+                hm_bytes_equal(target, target_of(set, rotated_index(set, before, rotation)));
         }
         const struct hm_dns_node *node = repeated ? NULL : hm_dns_map_at(map, target);
         if (node && !append_addresses(reply, node, answer_at + set->target_offset)) {
@@ -129,7 +131,7 @@ static uint32_t append_records(struct hm_dns_reply *reply, const struct hm_dns_r
 {
     uint32_t taken = 0;
     while (taken < wanted) {
-        struct hm_bytes record = hm_dns_rrset_record(set, rotated(set, taken, rotation));
+        struct hm_bytes record = hm_dns_rrset_record(set, rotated_index(set, taken, rotation));
         if (!hm_dns_reply_put(reply, record.data, record.size)) {
             break;
         }
@@ -140,8 +142,8 @@ static uint32_t append_records(struct hm_dns_reply *reply, const struct hm_dns_r
 
 /* Points the owner names of `count` records, starting at offset `at`, to the name at `owner_at`
  * instead of the question. */
-static void own_records(const struct hm_dns_reply *reply, size_t at, uint32_t count,
-                        size_t owner_at)
+static void set_owner_names(const struct hm_dns_reply *reply, size_t at, uint32_t count,
+                            size_t owner_at)
 {
     for (uint32_t i = 0; i < count; i++) {
         uint8_t *record = reply->data + at;
@@ -169,14 +171,14 @@ static bool append_set(struct hm_dns_reply *reply, const struct hm_dns_query *qu
         taken = append_records(reply, set, wanted, rotation);
     }
     if (query->name_at != HM_DNS_HEADER_SIZE) {
-        own_records(reply, start, taken, query->name_at);
+        set_owner_names(reply, start, taken, query->name_at);
     }
     reply->answer_count = (uint16_t)(reply->answer_count + taken);
     if (!set->target_offset) {
         return true;
     }
     return set->extra_at ? append_extras(reply, start, set, taken, rotation)
-                         : append_found(reply, map, start, set, taken, rotation);
+                         : append_target_addresses(reply, map, start, set, taken, rotation);
 }
 
 /* Appends the SOA record. Its owner name is a compression pointer into the looked-up name, which
@@ -223,9 +225,11 @@ static bool answer_ds(struct hm_dns_answerer *answerer, struct hm_dns_reply *rep
 
 /* Answers with a referral to the servers of a delegated zone: a non-authoritative answer with their
  * NS records and addresses (RFC 1034, section 4.3.2, step 3b; RFC 9471). */
-static enum hm_dns_rcode refer(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
-                               const struct hm_dns_query *query, const struct hm_dns_map *map,
-                               const struct hm_dns_zone *zone, bool tcp)
+static enum hm_dns_rcode write_referral(struct hm_dns_answerer *answerer,
+                                        struct hm_dns_reply *reply,
+                                        const struct hm_dns_query *query,
+                                        const struct hm_dns_map *map,
+                                        const struct hm_dns_zone *zone, bool tcp)
 {
     const struct hm_dns_node *apex = hm_dns_map_at(map, hm_dns_name_bytes(hm_dns_zone_name(zone)));
     const struct hm_dns_rrset *set = hm_dns_node_find_set(apex, HM_DNS_NS);
@@ -240,7 +244,7 @@ static enum hm_dns_rcode refer(struct hm_dns_answerer *answerer, struct hm_dns_r
         return HM_DNS_NOERROR; /* the answer is truncated */
     }
     reply->authority_count = (uint16_t)(reply->answer_count - before);
-    own_records(reply, start, reply->authority_count, owner_offset);
+    set_owner_names(reply, start, reply->authority_count, owner_offset);
     reply->answer_count = before;
     answerer->rotation += TURN;
     return HM_DNS_NOERROR;
@@ -278,7 +282,7 @@ static enum hm_dns_rcode append_dname(struct hm_dns_reply *reply, const struct h
         hm_dns_reply_truncate(reply, at);
         return HM_DNS_NOERROR;
     }
-    own_records(reply, start, is_new, at->name_at + before);
+    set_owner_names(reply, start, is_new, at->name_at + before);
     reply->answer_count = (uint16_t)(reply->answer_count + is_new);
     if (size > HM_DNS_NAME_MAX) {
         return HM_DNS_YXDOMAIN;
@@ -309,8 +313,8 @@ struct chain {
 
 /* Continues the lookup with the target at offset `place`. Returns false if the chain is a loop,
  * or longer than HM_DNS_LINKS_MAX. */
-static bool follow(struct chain *chain, struct hm_dns_query *at, const struct hm_dns_reply *reply,
-                   size_t place)
+static bool follow_cname(struct chain *chain, struct hm_dns_query *at,
+                         const struct hm_dns_reply *reply, size_t place)
 {
     move_to(at, reply->data + place, place);
     if (chain->count == HM_DNS_LINKS_MAX - 1 || hm_dns_name_equal(chain->question, &at->name)) {
@@ -343,7 +347,7 @@ static enum hm_dns_rcode look_further(struct hm_dns_answerer *answerer, struct h
         if (!soa) {
             if (above && hm_dns_zone_is_delegated(above->zone) &&
                 !answer_ds(answerer, reply, &at, map, tcp)) {
-                (void)refer(answerer, reply, &at, map, above->zone, tcp);
+                (void)write_referral(answerer, reply, &at, map, above->zone, tcp);
             }
             return HM_DNS_NOERROR;
         }
@@ -357,7 +361,7 @@ static enum hm_dns_rcode look_further(struct hm_dns_answerer *answerer, struct h
             if (rcode != HM_DNS_NOERROR || reply->truncated || at.type == HM_DNS_CNAME) {
                 return rcode;
             }
-            if (!follow(&chain, &at, reply, reply->size - size)) {
+            if (!follow_cname(&chain, &at, reply, reply->size - size)) {
                 return HM_DNS_NOERROR;
             }
             continue;
@@ -381,7 +385,8 @@ static enum hm_dns_rcode look_further(struct hm_dns_answerer *answerer, struct h
         if (set || reply->truncated) {
             return HM_DNS_NOERROR;
         }
-        if (!follow(&chain, &at, reply, reply->size - (hm_dns_rrset_record(cname, 0).size - 12))) {
+        if (!follow_cname(&chain, &at, reply,
+                          reply->size - (hm_dns_rrset_record(cname, 0).size - 12))) {
             return HM_DNS_NOERROR;
         }
     }
@@ -436,7 +441,7 @@ static enum hm_dns_rcode answer_beside(struct hm_dns_answerer *answerer, struct 
         return HM_DNS_NOERROR;
     }
     if (!hm_dns_zone_soa(zone)) {
-        return refer(answerer, reply, query, map, zone, tcp);
+        return write_referral(answerer, reply, query, map, zone, tcp);
     }
     reply->authoritative = true;
     append_soa(reply, query, hm_dns_zone_soa(zone), true);
@@ -493,17 +498,17 @@ INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer, struct hm_
 /* Retries a truncated answer with full name compression, to spare the client a retry over TCP. */
 static __attribute__((noinline, cold)) enum hm_dns_rcode
 answer_shorter(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
-               const struct hm_dns_query *asked, const struct hm_dns_query *query,
+               const struct hm_dns_query *requested, const struct hm_dns_query *query,
                struct hm_bytes packet, enum hm_dns_rcode rcode)
 {
     uint8_t messages[2][WHOLE_BYTES];
     struct hm_dns_reply whole, shorter;
     unsigned number;
-    hm_dns_reply_begin(&whole, messages[0], WHOLE_BYTES, packet, asked);
-    hm_dns_reply_begin(&shorter, messages[1], WHOLE_BYTES, packet, asked);
+    hm_dns_reply_begin(&whole, messages[0], WHOLE_BYTES, packet, requested);
+    hm_dns_reply_begin(&shorter, messages[1], WHOLE_BYTES, packet, requested);
     shorter.limit = reply->limit;
     enum hm_dns_rcode found = look_up(answerer, &whole, query, false, &number);
-    if (whole.truncated || !hm_dns_reply_compress(&shorter, &whole, asked)) {
+    if (whole.truncated || !hm_dns_reply_compress(&shorter, &whole, requested)) {
         return rcode;
     }
     shorter.data = memcpy(reply->data, messages[1], shorter.size);
@@ -511,7 +516,7 @@ answer_shorter(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
     return found;
 }
 
-static struct hm_dns_answered answered(size_t size)
+static struct hm_dns_answered describe_answer(size_t size)
 {
     return (struct hm_dns_answered){size ? HM_DNS_ANSWERED : HM_DNS_SILENCE, size};
 }
@@ -523,7 +528,7 @@ struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm
     struct hm_dns_query query;
     if (!hm_dns_query_read(packet, &query)) {
         hm_dns_count(&counters->dropped);
-        return answered(0);
+        return describe_answer(0);
     }
     struct hm_dns_reply reply;
     hm_dns_reply_begin(&reply, out, hm_dns_answer_limit(answerer, &query, tcp), packet, &query);
@@ -546,7 +551,7 @@ struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm
         }
     }
     hm_dns_count_answer(counters, zone, query.type, rcode);
-    return answered(hm_dns_reply_end(&reply, packet, &query, rcode, answerer->udp_payload));
+    return describe_answer(hm_dns_reply_end(&reply, packet, &query, rcode, answerer->udp_payload));
 }
 
 /* ---- with filters ---- */
@@ -699,7 +704,7 @@ look_up_with_backends(struct hm_dns_answerer *answerer, const struct hm_dns_filt
         unsigned target_number; /* unused: counters use the question's zone */
         reply->authoritative = true;
         if (!follows_aliases || !step.alias_target_at ||
-            !follow(&chain, &at, reply, step.alias_target_at)) {
+            !follow_cname(&chain, &at, reply, step.alias_target_at)) {
             return HM_DNS_NOERROR;
         }
         step = call_backends(map, filters, reply, &at, exchange, &target_number);
@@ -731,7 +736,7 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     struct hm_dns_query query;
     if (!hm_dns_query_read(packet, &query)) {
         hm_dns_count(&counters->dropped);
-        return answered(0);
+        return describe_answer(0);
     }
     bool is_transfer = answerer->transferrer && hm_dns_query_is_transfer(&query);
     bool is_notification = answerer->notified && hm_dns_is_notification(packet);
@@ -743,7 +748,7 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
         return (struct hm_dns_answered){.outcome = HM_DNS_UPDATE};
     }
     if (is_notification) {
-        return answered(hm_dns_answer_notification(answerer, client, packet, out));
+        return describe_answer(hm_dns_answer_notification(answerer, client, packet, out));
     }
     query.rcode = is_transfer ? hm_dns_query_transfer(packet, &query) : query.rcode;
     struct hm_dns_exchange exchange;
@@ -761,12 +766,12 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
         if (size && !client->tcp && hm_dns_filters_answer(filters, &exchange) != HM_DNS_CONTINUE) {
             hm_dns_count(&counters->withheld);
             hm_dns_filters_sent(filters, &exchange, HM_DNS_DROP, 0, (struct hm_bytes){0});
-            return answered(0);
+            return describe_answer(0);
         }
         if (size) {
             hm_dns_filters_sent(filters, &exchange, HM_DNS_CONTINUE, exchange.records,
                                 (struct hm_bytes){out, size});
-            return answered(size);
+            return describe_answer(size);
         }
     }
     struct hm_bytes options = {exchange.reply_options,
@@ -791,7 +796,7 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     if (next == HM_DNS_DROP) {
         hm_dns_count(&counters->withheld);
         hm_dns_filters_sent(filters, &exchange, HM_DNS_DROP, 0, (struct hm_bytes){0});
-        return answered(0);
+        return describe_answer(0);
     }
     /* Keep the response no larger than the query, whose source address may be spoofed. */
     if (next == HM_DNS_TRUNCATE) {
@@ -807,7 +812,7 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     size = options.size ? hm_dns_reply_options(out, size, options) : size;
     hm_dns_filters_sent(filters, &exchange, reply.truncated ? HM_DNS_TRUNCATE : HM_DNS_CONTINUE,
                         reply.answer_count, (struct hm_bytes){out, size});
-    return answered(size);
+    return describe_answer(size);
 }
 
 size_t hm_dns_answer_peer(struct hm_dns_answerer *answerer, const struct hm_dns_client *client,

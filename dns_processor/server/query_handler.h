@@ -61,8 +61,8 @@ struct hm_dns_transferrer {
 struct hm_dns_notified {
     /* `key` is the TSIG key that signed the message, or NULL. Returns false if the sender may
      * not send NOTIFY for this zone. */
-    bool (*take)(struct hm_dns_notified *notified, const struct hm_dns_name *zone,
-                 const struct hm_addr *from, const struct hm_dns_name *key);
+    bool (*deliver)(struct hm_dns_notified *notified, const struct hm_dns_name *zone,
+                    const struct hm_addr *from, const struct hm_dns_name *key);
 };
 
 /* Per-thread state for answering queries. */

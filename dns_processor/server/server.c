@@ -67,7 +67,7 @@ static bool open_once(struct hm_dns_server *server, struct listener *listener, s
     int fresh[HM_DNS_THREADS_MAX + 1];
     size_t fresh_count = 0;
     size_t taken =
-        hm_dns_handover_take(server->io, addr, listener->udp, HM_DNS_THREADS_MAX, &listener->tcp);
+        hm_dns_handover_adopt(server->io, addr, listener->udp, HM_DNS_THREADS_MAX, &listener->tcp);
     for (size_t t = taken; t < server->udp_count; t++) {
         listener->udp[t] = hm_dns_socket_udp(addr, t == 0, error);
         if (listener->udp[t] < 0) {

@@ -20,7 +20,7 @@
 
 /* Explains why binding has failed: the address, the process that uses it, and what to do. Leaves
  * errno at `code`. */
-static void explain(const struct hm_addr *addr, bool tcp, int code, struct hm_buf *error)
+static void explain_error(const struct hm_addr *addr, bool tcp, int code, struct hm_buf *error)
 {
     char text[HM_ADDR_TEXT_BYTES];
     if (!error) {
@@ -88,7 +88,7 @@ int hm_dns_socket_udp(struct hm_addr *addr, bool first, struct hm_buf *error)
     int fd = open_bound(addr, SOCK_DGRAM, first ? 0 : SO_REUSEPORT);
     int size = UDP_IN_BYTES;
     if (fd < 0) {
-        explain(addr, false, errno, error);
+        explain_error(addr, false, errno, error);
     } else {
         (void)set_flag(fd, SOL_SOCKET, SO_REUSEPORT);
         (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
@@ -112,7 +112,7 @@ int hm_dns_socket_tcp(struct hm_addr *addr, struct hm_buf *error)
         return fd;
     }
     hm_close(fd);
-    explain(addr, true, errno, error);
+    explain_error(addr, true, errno, error);
     return -1;
 }
 

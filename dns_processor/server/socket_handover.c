@@ -19,8 +19,8 @@ static void name_of(const struct hm_addr *addr, char name[NAME_BYTES])
     }
 }
 
-size_t hm_dns_handover_take(const struct hm_module_io *io, const struct hm_addr *addr, int *udp,
-                            size_t udp_max, int *tcp)
+size_t hm_dns_handover_adopt(const struct hm_module_io *io, const struct hm_addr *addr, int *udp,
+                             size_t udp_max, int *tcp)
 {
     char name[NAME_BYTES];
     size_t count = 0;

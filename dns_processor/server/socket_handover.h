@@ -7,8 +7,8 @@
 
 /* Takes over the sockets of the previous server at this address. Returns the number of UDP sockets,
  * at most `udp_max`; sets `tcp` if there is a TCP socket. */
-size_t hm_dns_handover_take(const struct hm_module_io *io, const struct hm_addr *addr, int *udp,
-                            size_t udp_max, int *tcp);
+size_t hm_dns_handover_adopt(const struct hm_module_io *io, const struct hm_addr *addr, int *udp,
+                             size_t udp_max, int *tcp);
 void hm_dns_handover_add(const struct hm_module_io *io, const struct hm_addr *addr, const int *fds,
                          size_t count);
 void hm_dns_handover_drop(const struct hm_module_io *io, const struct hm_addr *addr);

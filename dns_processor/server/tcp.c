@@ -59,7 +59,8 @@ struct service {
     uint8_t out[LENGTH_SIZE + HM_DNS_TCP_MAX];
 };
 
-static void watch(struct service *service, struct source *source, int operation, uint32_t events)
+static void watch_source(struct service *service, struct source *source, int operation,
+                         uint32_t events)
 {
     struct epoll_event event = {.events = events, .data.ptr = source};
     int failed = epoll_ctl(service->epoll_fd, operation, source->fd, &event);
@@ -111,15 +112,15 @@ static bool send_answer(struct service *service, struct connection *connection, 
         connection->rest_sent = 0;
         connection->rest = hm_alloc(1, connection->rest_size);
         memcpy(connection->rest, service->out + gone, connection->rest_size);
-        watch(service, &connection->source, EPOLL_CTL_MOD, EPOLLOUT);
+        watch_source(service, &connection->source, EPOLL_CTL_MOD, EPOLLOUT);
     }
     return true;
 }
 
 /* Passes a DNS UPDATE to the updater. Returns the size of an immediate error response, or 0 if
  * the response is deferred. */
-static size_t take_update(struct service *service, struct connection *connection,
-                          struct hm_bytes packet)
+static size_t submit_update(struct service *service, struct connection *connection,
+                            struct hm_bytes packet)
 {
     struct hm_dns_answerer *answerer = &service->tcp->answerer;
     struct hm_dns_later later = {.client = connection->client,
@@ -127,8 +128,8 @@ static size_t take_update(struct service *service, struct connection *connection
                                  .slot = (uint32_t)(connection - service->connections),
                                  .connection = connection->number};
     const struct hm_dns_tsig_keys *keys = __atomic_load_n(&answerer->keys, __ATOMIC_ACQUIRE);
-    size_t size = answerer->updater->take(answerer->updater, keys, &later, packet,
-                                          service->out + LENGTH_SIZE);
+    size_t size = answerer->updater->deliver(answerer->updater, keys, &later, packet,
+                                             service->out + LENGTH_SIZE);
     connection->waiting += size == 0;
     return size;
 }
@@ -149,7 +150,7 @@ static struct hm_dns_answered answer_message(struct service *service, struct con
     if (answered.outcome == HM_DNS_OF_PEER) {
         answered.size = hm_dns_answer_peer(answerer, &client, message, out);
     } else if (answered.outcome == HM_DNS_UPDATE) {
-        answered.size = take_update(service, connection, message);
+        answered.size = submit_update(service, connection, message);
     }
     connection->stream = answerer->stream;
     answerer->stream = NULL;
@@ -208,7 +209,7 @@ static bool answer_buffered(struct service *service, struct connection *connecti
         at += LENGTH_SIZE + size;
     }
     if (connection->stream) {
-        watch(service, &connection->source, EPOLL_CTL_MOD, EPOLLOUT);
+        watch_source(service, &connection->source, EPOLL_CTL_MOD, EPOLLOUT);
     }
     memmove(connection->in, connection->in + at, connection->in_size - at);
     connection->in_size -= at;
@@ -255,7 +256,7 @@ static bool write_more(struct service *service, struct connection *connection, h
         return true;
     }
     end_stream(connection, true);
-    watch(service, &connection->source, EPOLL_CTL_MOD, EPOLLIN);
+    watch_source(service, &connection->source, EPOLL_CTL_MOD, EPOLLIN);
     return answer_buffered(service, connection, now);
 }
 
@@ -339,7 +340,7 @@ static struct connection *free_slot(struct service *service)
 static void watch_listeners(struct service *service, uint32_t events)
 {
     for (size_t i = 0; i < service->tcp->fd_count; i++) {
-        watch(service, &service->listeners[i], EPOLL_CTL_MOD, events);
+        watch_source(service, &service->listeners[i], EPOLL_CTL_MOD, events);
     }
 }
 
@@ -365,7 +366,7 @@ static void accept_one(struct service *service, int listener, hm_ms now)
     connection->in_capacity = IN_SIZE;
     connection->in_size = 0;
     service->open_count++;
-    watch(service, &connection->source, EPOLL_CTL_ADD, EPOLLIN);
+    watch_source(service, &connection->source, EPOLL_CTL_ADD, EPOLLIN);
 }
 
 static void serve_connection(struct service *service, struct connection *connection, hm_ms now)
@@ -386,7 +387,7 @@ static hm_ms sweep_interval(const struct service *service)
     return hm_min(service->tcp->idle_ms, SWEEP_MAX_MS);
 }
 
-static void sweep(struct service *service, hm_ms now)
+static void close_idle_connections(struct service *service, hm_ms now)
 {
     if (now < service->sweep_at) {
         return;
@@ -424,15 +425,15 @@ static struct service *service_new(struct hm_dns_tcp *tcp)
     service->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
     HM_ASSERT(service->epoll_fd >= 0);
     service->stop = (struct source){SOURCE_STOP, tcp->stop_fd};
-    watch(service, &service->stop, EPOLL_CTL_ADD, EPOLLIN);
+    watch_source(service, &service->stop, EPOLL_CTL_ADD, EPOLLIN);
     service->late = (struct source){SOURCE_LATE, tcp->late_fd};
     if (tcp->late_fd >= 0) {
-        watch(service, &service->late, EPOLL_CTL_ADD, EPOLLIN);
+        watch_source(service, &service->late, EPOLL_CTL_ADD, EPOLLIN);
     }
     service->listeners = hm_alloc(tcp->fd_count, sizeof *service->listeners);
     for (size_t i = 0; i < tcp->fd_count; i++) {
         service->listeners[i] = (struct source){SOURCE_LISTENER, tcp->fds[i]};
-        watch(service, &service->listeners[i], EPOLL_CTL_ADD, EPOLLIN);
+        watch_source(service, &service->listeners[i], EPOLL_CTL_ADD, EPOLLIN);
     }
     service->connections = hm_alloc(tcp->connections_max, sizeof *service->connections);
     for (unsigned i = 0; i < tcp->connections_max; i++) {
@@ -474,7 +475,7 @@ void *hm_dns_tcp_run(void *argument)
                 serve_connection(service, (struct connection *)(void *)source, now);
             }
         }
-        sweep(service, now);
+        close_idle_connections(service, now);
     }
     urcu_qsbr_unregister_thread();
     service_free(service);

@@ -30,7 +30,7 @@ struct hm_dns_answered hm_dns_answer_signed(struct hm_dns_answerer *answerer,
     uint64_t now = hm_dns_time_ms() / 1000;
     memcpy(message, packet.data, plain.size);
     enum hm_dns_tsig_result result =
-        hm_dns_tsig_take_request(message, &plain.size, now, hm_dns_tsig_keys_find, &keys, &tsig);
+        hm_dns_tsig_verify_request(message, &plain.size, now, hm_dns_tsig_keys_find, &keys, &tsig);
     bool read = hm_dns_query_read(plain, &query);
     size_t limit = hm_dns_answer_limit(answerer, &query, tcp);
     struct hm_dns_answered answered;

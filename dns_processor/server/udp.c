@@ -92,8 +92,8 @@ static size_t answer_peer(struct hm_dns_udp *udp, struct batch *batch, int i, st
 
 /* Passes a DNS UPDATE to the updater. Returns the size of an immediate error response, or 0 if
  * the response is deferred. */
-static size_t take_update(struct hm_dns_udp *udp, int fd, struct msghdr *header,
-                          struct hm_bytes packet, uint8_t *out)
+static size_t submit_update(struct hm_dns_udp *udp, int fd, struct msghdr *header,
+                            struct hm_bytes packet, uint8_t *out)
 {
     struct hm_dns_answerer *answerer = &udp->answerer;
     struct hm_dns_later later = {.client = hm_socket_addr(header->msg_name),
@@ -104,7 +104,7 @@ static size_t take_update(struct hm_dns_udp *udp, int fd, struct msghdr *header,
     memcpy(&later.to, header->msg_name, header->msg_namelen);
     memcpy(later.control, header->msg_control, header->msg_controllen);
     const struct hm_dns_tsig_keys *keys = __atomic_load_n(&answerer->keys, __ATOMIC_ACQUIRE);
-    return answerer->updater->take(answerer->updater, keys, &later, packet, out);
+    return answerer->updater->deliver(answerer->updater, keys, &later, packet, out);
 }
 
 void hm_dns_udp_send(const struct hm_dns_later *to, struct hm_bytes message)
@@ -122,7 +122,7 @@ void hm_dns_udp_send(const struct hm_dns_later *to, struct hm_bytes message)
 }
 
 /* Receives and answers one batch from a socket. Returns false if nothing was received. */
-static bool serve(struct hm_dns_udp *udp, struct batch *batch, int fd)
+static bool serve_batch(struct hm_dns_udp *udp, struct batch *batch, int fd)
 {
     for (size_t i = 0; i < BATCH; i++) {
         batch->in[i].msg_hdr.msg_namelen = sizeof batch->from[i];
@@ -149,7 +149,7 @@ static bool serve(struct hm_dns_udp *udp, struct batch *batch, int fd)
         if (answered.outcome == HM_DNS_OF_PEER) {
             size = answer_peer(udp, batch, i, queries[i]);
         } else if (answered.outcome == HM_DNS_UPDATE) {
-            size = take_update(udp, fd, header, queries[i], batch->answer[i]);
+            size = submit_update(udp, fd, header, queries[i], batch->answer[i]);
         }
         if (size == 0) {
             continue;
@@ -182,7 +182,7 @@ void *hm_dns_udp_run(void *argument)
     while (!__atomic_load_n(udp->stopping, __ATOMIC_ACQUIRE)) {
         bool busy = false;
         for (size_t i = 0; i < udp->fd_count; i++) {
-            busy |= serve(udp, batch, udp->fds[i]);
+            busy |= serve_batch(udp, batch, udp->fds[i]);
         }
         if (busy) {
             urcu_qsbr_quiescent_state();
@@ -193,7 +193,7 @@ void *hm_dns_udp_run(void *argument)
         urcu_qsbr_thread_online();
     }
     for (size_t i = 0; i < udp->fd_count && *udp->closing; i++) {
-        for (int left = LAST_BATCHES; left > 0 && serve(udp, batch, udp->fds[i]); left--) {
+        for (int left = LAST_BATCHES; left > 0 && serve_batch(udp, batch, udp->fds[i]); left--) {
             urcu_qsbr_quiescent_state();
         }
         (void)close(udp->fds[i]);

@@ -74,7 +74,7 @@ static void check_twice(const struct hm_conf_node *list, const struct hm_dns_set
     }
 }
 
-static bool takes_hosts(const char *zone, const char *of)
+static bool fits_host_names(const char *zone, const char *of)
 {
     struct hm_dns_name name, origin, hosts;
     return hm_dns_name_parse(zone, &name) == HM_OK && hm_dns_name_parse(of, &origin) == HM_OK &&
@@ -93,7 +93,7 @@ static void check_hosts(const struct hm_conf_node *list, const struct hm_dns_set
         size_t count = strstr(zone, "host.") ? settings->zone_count : 0;
         for (size_t j = 0; j < count; j++) {
             const char *of = settings->zones[j].name;
-            if (takes_hosts(zone, of)) {
+            if (fits_host_names(zone, of)) {
                 hm_conf_error(errors, &node->origin,
                               "zone '%s' conflicts with the host names of zone '%s' "
                               "(NAME.host.%s): rename or remove one of the zones",
@@ -133,7 +133,7 @@ static void read_zones(const struct hm_conf_node *section, struct hm_dns_setting
     }
 }
 
-static unsigned processors(void)
+static unsigned count_processors(void)
 {
     long count = sysconf(_SC_NPROCESSORS_ONLN);
     long most = HM_DNS_THREADS_MAX;
@@ -152,7 +152,7 @@ void hm_dns_settings_read(const struct hm_conf_node *section, const struct hm_co
         return;
     }
     bool threads_set = hm_conf_is_set(section, "threads");
-    out->threads = threads_set ? (unsigned)hm_conf_integer(section, "threads") : processors();
+    out->threads = threads_set ? (unsigned)hm_conf_integer(section, "threads") : count_processors();
     out->udp_payload = (uint16_t)hm_conf_integer(section, "udp_payload");
     out->tcp_connections = (unsigned)hm_conf_integer(section, "tcp_connections");
     out->tcp_idle_ms = (unsigned)hm_conf_duration(section, "tcp_idle");

@@ -75,7 +75,7 @@ static bool read_name(const struct hm_conf_node *word, const struct hm_dns_name 
 static uint16_t read_type(const struct hm_conf_node *word, struct hm_conf_errors *errors)
 {
     uint16_t type = hm_dns_type_read(word->text);
-    if (!hm_dns_own_takes(type)) {
+    if (!hm_dns_static_accepts(type)) {
         hm_conf_error(errors, &word->origin,
                       "types: '%s' is not a record type that can be updated, such as TXT",
                       word->text);
@@ -194,7 +194,7 @@ bool hm_dns_grants_read(struct hm_bytes value, struct hm_arena *arena, struct hm
     return !bad && hm_wire_is_read(&in);
 }
 
-static bool matches(const struct hm_dns_name *pattern, const struct hm_dns_name *name)
+static bool pattern_matches(const struct hm_dns_name *pattern, const struct hm_dns_name *name)
 {
     size_t before = find_star(pattern);
     if (before == pattern->size) {
@@ -212,10 +212,11 @@ static bool matches(const struct hm_dns_name *pattern, const struct hm_dns_name 
            memcmp(name->wire + at, pattern->wire + before + 2, behind) == 0;
 }
 
-static bool covers(const struct hm_dns_grant *grant, const struct hm_dns_name *name, uint16_t type)
+static bool grant_covers(const struct hm_dns_grant *grant, const struct hm_dns_name *name,
+                         uint16_t type)
 {
     return (grant->name_count == 0 ||
-            HM_FIND(grant->names, grant->name_count, one, matches(one, name))) &&
+            HM_FIND(grant->names, grant->name_count, one, pattern_matches(one, name))) &&
            (grant->type_count == 0 || type == 0 ||
             HM_FIND(grant->types, grant->type_count, one, *one == type));
 }
@@ -230,5 +231,5 @@ bool hm_dns_grants_allow(const struct hm_dns_grants *grants, const struct hm_dns
                          const struct hm_dns_name *name, uint16_t type)
 {
     return HM_FIND(grants->items, grants->count, grant,
-                   hm_dns_name_equal(&grant->key, key) && covers(grant, name, type)) != NULL;
+                   hm_dns_name_equal(&grant->key, key) && grant_covers(grant, name, type)) != NULL;
 }

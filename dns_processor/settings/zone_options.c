@@ -15,7 +15,7 @@
 #define DAY_MS   86400000u
 #define NO_ROLES "-"
 
-static const char *const sources_words[] = {
+static const char *const sources_keywords[] = {
     [HM_DNS_SOURCES_CLUSTER_RECORDS] = "cluster records",
     [HM_DNS_SOURCES_RECORDS_CLUSTER] = "records cluster",
     [HM_DNS_SOURCES_CLUSTER] = "cluster",
@@ -25,8 +25,8 @@ static const char *const sources_words[] = {
 
 bool hm_dns_sources_read(struct hm_bytes words, enum hm_dns_sources *out)
 {
-    for (size_t i = 0; i < HM_COUNT(sources_words); i++) {
-        if (hm_bytes_equal(words, hm_bytes_of_text(sources_words[i]))) {
+    for (size_t i = 0; i < HM_COUNT(sources_keywords); i++) {
+        if (hm_bytes_equal(words, hm_bytes_of_text(sources_keywords[i]))) {
             *out = (enum hm_dns_sources)i;
             return true;
         }

@@ -26,10 +26,10 @@
 
 /* ---- from the configuration ---- */
 
-static const char *const none_healthy_words[] = {"all", "nodata", NULL};
-static const char *const compat_words[] = {"consul", NULL};
+static const char *const none_healthy_keywords[] = {"all", "nodata", NULL};
+static const char *const compat_keywords[] = {"consul", NULL};
 
-static const char *const source_words[] = {"cluster", "records", NULL};
+static const char *const source_keywords[] = {"cluster", "records", NULL};
 static const struct hm_conf_key source_keys[] = {
     {"file", HM_CONF_PATH, .absent = "none",
      .help = "a zone file (master file), read at startup and on reload"},
@@ -45,13 +45,13 @@ static const struct hm_conf_schema source_schema = {
         "{from: [10.0.0.1]}}` transfers the zone from a primary, and must be the only source.",
 };
 
-static const char *const algorithm_words[] = {"ed25519", "ecdsap256sha256", NULL};
-static const char *const denial_words[] = {"nsec", "compact", NULL};
+static const char *const algorithm_keywords[] = {"ed25519", "ecdsap256sha256", NULL};
+static const char *const denial_keywords[] = {"nsec", "compact", NULL};
 static const struct hm_conf_key dnssec_keys[] = {
-    {"algorithm", HM_CONF_CHOICE, .choices = algorithm_words, .fallback = "ed25519",
+    {"algorithm", HM_CONF_CHOICE, .choices = algorithm_keywords, .fallback = "ed25519",
      .help = "signing algorithm. Use `ecdsap256sha256`, which requires GnuTLS, if your registrar "
              "or resolvers do not support Ed25519"},
-    {"denial", HM_CONF_CHOICE, .choices = denial_words, .fallback = "nsec",
+    {"denial", HM_CONF_CHOICE, .choices = denial_keywords, .fallback = "nsec",
      .help = "how to prove that a name does not exist. `nsec` lets anyone enumerate the zone. "
              "`compact` prevents that by signing each negative answer, which uses more CPU time "
              "and cannot be combined with `transfer`"},
@@ -81,9 +81,9 @@ static const struct hm_conf_key zone_keys[] = {
      .fallback = HM_AS_TEXT(HM_DNS_ANSWERS), .unit = "addresses",
      .help = "maximum number of addresses in one answer; successive answers rotate through all "
              "addresses"},
-    {"none_healthy", HM_CONF_CHOICE, .choices = none_healthy_words, .fallback = "all",
+    {"none_healthy", HM_CONF_CHOICE, .choices = none_healthy_keywords, .fallback = "all",
      .help = "what to answer when no instance of a service is healthy"},
-    {"sources", HM_CONF_CHOICE, HM_CONF_LIST, .choices = source_words, .child = &source_schema,
+    {"sources", HM_CONF_CHOICE, HM_CONF_LIST, .choices = source_keywords, .child = &source_schema,
      .absent = "cluster, records",
      .help = "where the zone's records come from: the cluster's services, hosts and virtual hosts; "
              "static records; a zone file; or a primary server. If several sources have records "
@@ -106,7 +106,7 @@ static const struct hm_conf_key zone_keys[] = {
      .help = "secondaries that may transfer the zone with AXFR and IXFR"},
     {"update", HM_CONF_MAP, HM_CONF_LIST, .child = &hm_dns_update_schema, .absent = "none",
      .help = "which keys may change which records with dynamic updates (RFC 2136)"},
-    {"compat", HM_CONF_CHOICE, .choices = compat_words, .absent = "no Consul names",
+    {"compat", HM_CONF_CHOICE, .choices = compat_keywords, .absent = "no Consul names",
      .help = "also serve Consul-style names, such as `web.service.consul`; takes effect when all "
              "DNS servers of the zone have this setting"},
 };
@@ -114,7 +114,7 @@ const struct hm_conf_schema hm_dns_zone_schema = {zone_keys, HM_COUNT(zone_keys)
                                                   "A zone that this node serves."};
 
 /* Converts a name to its canonical text. */
-static struct hm_bytes canonical(struct hm_arena *arena, const struct hm_dns_name *name)
+static struct hm_bytes canonicalize_name(struct hm_arena *arena, const struct hm_dns_name *name)
 {
     return hm_arena_copy(arena, hm_bytes_of_text(HM_DNS_NAME_TEXT(name)));
 }
@@ -191,7 +191,7 @@ static void read_nameservers(const struct hm_conf_node *zone, const struct hm_dn
         if (parse_name(at, at->name, "nameserver", strchr(at->name, '.') ? NULL : origin, &name,
                        errors)) {
             struct hm_zone_nameserver *server = &out->nameservers[out->nameservers_count++];
-            server->name = canonical(arena, &name);
+            server->name = canonicalize_name(arena, &name);
             read_addresses(at, arena, server, errors);
         }
     }
@@ -254,7 +254,7 @@ static void read_vhosts_allow(const struct hm_conf_node *section, struct hm_byte
             break;
         }
         if (parse_name(at, at->text, "vhosts_allow:", NULL, &name, errors)) {
-            out->vhosts_allow[count++] = canonical(arena, &name);
+            out->vhosts_allow[count++] = canonicalize_name(arena, &name);
         }
     }
     if (list->count == 0) {
@@ -265,10 +265,10 @@ static void read_vhosts_allow(const struct hm_conf_node *section, struct hm_byte
 
 /* ---- records in the configuration ---- */
 
-static void add_part(struct hm_dns_record *out, const char *scope, struct hm_bytes tail,
-                     struct hm_bytes value)
+static void add_file_item(struct hm_dns_record *out, const char *scope, struct hm_bytes tail,
+                          struct hm_bytes value)
 {
-    out->parts[out->part_count++] = (struct hm_dns_file_part){scope, tail, value};
+    out->parts[out->part_count++] = (struct hm_dns_file_item){scope, tail, value};
 }
 
 static void read_options(const struct hm_conf_node *zone, struct hm_arena *arena,
@@ -280,14 +280,14 @@ static void read_options(const struct hm_conf_node *zone, struct hm_arena *arena
             option->read(zone, &value, errors);
         }
         if (value.size) {
-            add_part(out, HM_DNS_SCOPE_OPTIONS, hm_bytes_of_text(option->name),
-                     hm_arena_copy(arena, hm_buf_view(&value)));
+            add_file_item(out, HM_DNS_SCOPE_OPTIONS, hm_bytes_of_text(option->name),
+                          hm_arena_copy(arena, hm_buf_view(&value)));
         }
     }
 }
 
 /* Takes the first word of a line. */
-static const char *take_word(char **line)
+static const char *next_word(char **line)
 {
     char *word = *line + strspn(*line, " \t");
     char *end = word + strcspn(word, " \t");
@@ -300,18 +300,18 @@ static const char *take_word(char **line)
 static bool read_line(char *line, const char *zone, const struct hm_dns_name *origin,
                       struct hm_dns_file_record *out, struct hm_buf *rdata, struct hm_buf *error)
 {
-    const char *text = take_word(&line);
-    const char *ttl_text = take_word(&line);
-    const char *type_text = take_word(&line);
+    const char *text = next_word(&line);
+    const char *ttl_text = next_word(&line);
+    const char *type_text = next_word(&line);
     if (hm_dns_name_parse_in(text, origin, &out->name) != HM_OK ||
         hm_dns_name_labels_before(&out->name, origin) < 0) {
         hm_buf_printf(error, "'%s' is not a name in the zone", text);
-    } else if (!hm_dns_own_read_ttl(ttl_text, &out->ttl)) {
+    } else if (!hm_dns_static_read_ttl(ttl_text, &out->ttl)) {
         hm_buf_printf(error, "invalid TTL '%s': expected up to one week, such as 3600 or 1h",
                       ttl_text);
     } else if (hm_dns_text_type(type_text, &out->type, error) == HM_OK &&
                hm_dns_text_read(zone, type_text, line, rdata, error) == HM_OK &&
-               !hm_dns_own_check(out->type, rdata->data, rdata->size)) {
+               !hm_dns_static_check(out->type, rdata->data, rdata->size)) {
         hm_buf_printf(error, "%s records are not allowed here", type_text);
     }
     out->rdata = hm_buf_view(rdata);
@@ -324,7 +324,7 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
 {
     const struct hm_conf_node *list = hm_conf_get(zone, "records");
     HM_AUTO(hm_dns_content_fini)
-    struct hm_dns_content content = {.zone = *origin, .takes_all = true};
+    struct hm_dns_content content = {.zone = *origin, .accepts_all = true};
     HM_LOCAL(hm_conf_errors, left_out);
     /* At startup, skip invalid records: an earlier release may have accepted them. */
     struct hm_conf_errors *found = hm_conf_is_starting(errors) ? &left_out : errors;
@@ -334,7 +334,7 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
         HM_LOCAL(hm_buf, error);
         if (read_line((char *)(uintptr_t)hm_arena_copy(arena, hm_bytes_of_text(at->text)).data,
                       out->name, origin, &record, &rdata, &error)) {
-            hm_dns_content_take(&content, &record, found);
+            hm_dns_content_add_record(&content, &record, found);
         } else {
             hm_conf_error(found, &at->origin, "records: %.*s; the format is NAME TTL TYPE DATA",
                           HM_TEXT(error));
@@ -349,9 +349,9 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
     }
     for (size_t i = 0; i < content.name_count; i++) {
         HM_LOCAL(hm_buf, key);
-        hm_buf_printf(&key, "%.*s" HM_DNS_OWN_FILE, HM_TEXT(content.names[i].name));
-        add_part(out, HM_DNS_SCOPE_RECORDS, hm_arena_copy(arena, hm_buf_view(&key)),
-                 hm_arena_copy(arena, content.names[i].records));
+        hm_buf_printf(&key, "%.*s" HM_DNS_STATIC_FILE, HM_TEXT(content.names[i].name));
+        add_file_item(out, HM_DNS_SCOPE_RECORDS, hm_arena_copy(arena, hm_buf_view(&key)),
+                      hm_arena_copy(arena, content.names[i].records));
     }
 }
 
@@ -383,7 +383,7 @@ void hm_dns_record_of(const struct hm_conf_node *section, const struct hm_conf_n
             out->name);
         return;
     }
-    struct hm_bytes text = canonical(arena, &name);
+    struct hm_bytes text = canonicalize_name(arena, &name);
     out->name = (const char *)text.data;
     out->settings = (struct hm_zone_settings){
         .max_answers = (uint16_t)hm_conf_integer(zone, "max_answers"),
@@ -394,7 +394,7 @@ void hm_dns_record_of(const struct hm_conf_node *section, const struct hm_conf_n
     read_nameservers(zone, &name, arena, &out->settings, errors);
     read_reverse(zone, arena, &out->settings, errors);
     read_vhosts_allow(section, text, arena, &out->settings, errors);
-    struct hm_dns_file_part parts[HM_DNS_FILE_NAMES_MAX + HM_DNS_OPTIONS_MAX];
+    struct hm_dns_file_item parts[HM_DNS_FILE_NAMES_MAX + HM_DNS_OPTIONS_MAX];
     out->parts = parts;
     read_options(zone, arena, out, errors);
     read_records(zone, &name, arena, out, errors);

@@ -12,7 +12,7 @@ extern const struct hm_conf_schema hm_dns_zone_schema;
 
 /* An additional committed record derived from a zone's configuration: static records or an
  * option (zone_options.h). Its full key is "ZONE KEY"; hm_dns_zones_write prepends the zone. */
-struct hm_dns_file_part {
+struct hm_dns_file_item {
     const char *scope;
     struct hm_bytes key;
     struct hm_bytes value;
@@ -22,7 +22,7 @@ struct hm_dns_file_part {
 struct hm_dns_record {
     const char *name; /* lower case, without the last dot */
     struct hm_zone_settings settings;
-    struct hm_dns_file_part *parts; /* only from a configuration */
+    struct hm_dns_file_item *parts; /* only from a configuration */
     size_t part_count;
     bool consul; /* only from a configuration: `compat: consul` (consul_names.h) */
 };

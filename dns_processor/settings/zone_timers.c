@@ -22,8 +22,8 @@ static const struct hm_conf_key ttl_keys[] = {
 const struct hm_conf_schema hm_dns_ttl_schema = {ttl_keys, HM_COUNT(ttl_keys),
                                                  "TTLs by kind of record, in whole seconds."};
 
-static uint32_t seconds(const struct hm_conf_node *map, const char *name,
-                        struct hm_conf_errors *errors)
+static uint32_t read_seconds(const struct hm_conf_node *map, const char *name,
+                             struct hm_conf_errors *errors)
 {
     hm_ms ms = hm_conf_duration(map, name);
     if (ms % 1000) {
@@ -38,10 +38,10 @@ void hm_dns_ttl_settings(const struct hm_conf_node *zone, struct hm_zone_setting
                          struct hm_conf_errors *errors)
 {
     const struct hm_conf_node *ttl = hm_conf_get(zone, "ttl");
-    out->ttl_service = seconds(ttl, "service", errors);
-    out->ttl_host = seconds(ttl, "host", errors);
-    out->ttl_zone = seconds(ttl, "zone", errors);
-    out->ttl_negative = seconds(ttl, "negative", errors);
+    out->ttl_service = read_seconds(ttl, "service", errors);
+    out->ttl_host = read_seconds(ttl, "host", errors);
+    out->ttl_zone = read_seconds(ttl, "zone", errors);
+    out->ttl_negative = read_seconds(ttl, "negative", errors);
 }
 
 /* Must match the defaults in the table below. */

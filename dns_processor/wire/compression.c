@@ -1,6 +1,6 @@
 #include "dns_processor/wire/compression.h"
 
-#define PLACES_MAX 256u /* limit on remembered compression targets */
+#define OFFSETS_MAX 256u /* limit on remembered compression targets */
 
 /* Compression targets: the offsets of the names in the message and of all their suffixes. */
 struct places {
@@ -8,12 +8,12 @@ struct places {
     struct {
         uint16_t at;
         uint8_t size; /* uncompressed size of the name */
-    } items[PLACES_MAX];
+    } items[OFFSETS_MAX];
 };
 
-static void note_place(struct places *places, size_t at, size_t size)
+static void note_offset(struct places *places, size_t at, size_t size)
 {
-    if (places->count < PLACES_MAX && at <= HM_DNS_POINTER_MAX) {
+    if (places->count < OFFSETS_MAX && at <= HM_DNS_POINTER_MAX) {
         places->items[places->count].at = (uint16_t)at;
         places->items[places->count++].size = (uint8_t)size;
     }
@@ -53,7 +53,7 @@ static bool put_name(struct hm_dns_reply *reply, struct places *places,
                 return hm_dns_reply_put(reply, pointer, sizeof pointer);
             }
         }
-        note_place(places, reply->size, name->size - at);
+        note_offset(places, reply->size, name->size - at);
         if (!hm_dns_reply_put(reply, name->wire + at, 1U + name->wire[at])) {
             return false;
         }
@@ -100,8 +100,8 @@ bool hm_dns_reply_compress(struct hm_dns_reply *reply, const struct hm_dns_reply
     struct places places;
     places.count = 0;
     for (size_t i = 0; i < query->label_count; i++) {
-        note_place(&places, HM_DNS_HEADER_SIZE + (size_t)query->label_at[i],
-                   (size_t)query->name.size - query->label_at[i]);
+        note_offset(&places, HM_DNS_HEADER_SIZE + (size_t)query->label_at[i],
+                    (size_t)query->name.size - query->label_at[i]);
     }
     unsigned count = 0;
     size_t end = reply->size;

@@ -17,16 +17,16 @@
     X(ANY)
 
 enum {
-    PLACE_other,
-#define X(name) PLACE_##name,
+    COUNTER_other,
+#define X(name) COUNTER_##name,
     COUNTED_TYPES(X)
 #undef X
         PLACES
 };
 _Static_assert(PLACES <= HM_DNS_COUNTED_TYPES, "a place for each type");
 
-const uint8_t hm_dns_type_places[256] = {
-#define X(name) [HM_DNS_##name] = PLACE_##name,
+const uint8_t hm_dns_type_indexes[256] = {
+#define X(name) [HM_DNS_##name] = COUNTER_##name,
     COUNTED_TYPES(X)
 #undef X
 };
@@ -34,13 +34,13 @@ const uint8_t hm_dns_type_places[256] = {
 const char *hm_dns_counted_type(size_t place)
 {
     static const uint16_t numbers[PLACES] = {
-#define X(name) [PLACE_##name] = HM_DNS_##name,
+#define X(name) [COUNTER_##name] = HM_DNS_##name,
         COUNTED_TYPES(X)
 #undef X
     };
-    return place == PLACE_other ? "other"
-           : place < PLACES     ? hm_dns_type_find(numbers[place])->name
-                                : NULL;
+    return place == COUNTER_other ? "other"
+           : place < PLACES       ? hm_dns_type_find(numbers[place])->name
+                                  : NULL;
 }
 
 const char *hm_dns_counted_code(size_t place)
@@ -80,7 +80,7 @@ static uint64_t sum_of_code(const struct hm_dns_counters *counters, size_t code)
 
 uint64_t hm_dns_counters_of(const struct hm_dns_counters *counters, enum hm_dns_rcode rcode)
 {
-    return sum_of_code(counters, hm_dns_code_place(rcode));
+    return sum_of_code(counters, hm_dns_code_index(rcode));
 }
 
 uint64_t hm_dns_counters_queries(const struct hm_dns_counters *counters)

@@ -31,9 +31,9 @@ static inline void hm_dns_count(uint64_t *counter)
 }
 
 /* Counter index of each type below 256. Types without a separate counter use index 0. */
-extern const uint8_t hm_dns_type_places[256];
+extern const uint8_t hm_dns_type_indexes[256];
 
-static inline unsigned hm_dns_code_place(enum hm_dns_rcode rcode)
+static inline unsigned hm_dns_code_index(enum hm_dns_rcode rcode)
 {
     if (__builtin_expect(rcode <= HM_DNS_NOTZONE, 1)) {
         return (unsigned)rcode;
@@ -46,8 +46,8 @@ static inline unsigned hm_dns_code_place(enum hm_dns_rcode rcode)
 static inline void hm_dns_count_answer(struct hm_dns_counters *counters, unsigned zone,
                                        uint16_t type, enum hm_dns_rcode rcode)
 {
-    unsigned place = type < sizeof hm_dns_type_places ? hm_dns_type_places[type] : 0;
-    hm_dns_count(&counters->answers[zone][place][hm_dns_code_place(rcode)]);
+    unsigned place = type < sizeof hm_dns_type_indexes ? hm_dns_type_indexes[type] : 0;
+    hm_dns_count(&counters->answers[zone][place][hm_dns_code_index(rcode)]);
 }
 
 /* Return the label of a counter index, such as "AAAA", "other" or "NXDOMAIN", or NULL if the

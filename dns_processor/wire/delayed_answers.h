@@ -30,6 +30,6 @@ struct hm_dns_tsig_keys;
 struct hm_dns_updater {
     /* Writes a response to `out` (HM_DNS_UDP_MAX bytes) and returns its size. Returns 0 if the
      * message was copied for a delayed response. */
-    size_t (*take)(struct hm_dns_updater *updater, const struct hm_dns_tsig_keys *keys,
-                   const struct hm_dns_later *later, struct hm_bytes packet, uint8_t *out);
+    size_t (*deliver)(struct hm_dns_updater *updater, const struct hm_dns_tsig_keys *keys,
+                      const struct hm_dns_later *later, struct hm_bytes packet, uint8_t *out);
 };

@@ -23,10 +23,10 @@
 #define LENGTH    4u
 /* Polling interval while the buffers are empty. Writers do not wake the thread, because that
  * would cost them a system call. */
-#define PAUSE_MS    20
-#define RETRY_MS    1000
-#define PATIENCE_MS 10000 /* time without progress after which the stream connects again */
-#define LAST_MS     200
+#define PAUSE_MS      20
+#define RETRY_MS      1000
+#define EXTRA_WAIT_MS 10000 /* time without progress after which the stream connects again */
+#define LAST_MS       200
 
 _Static_assert(FRAME_MAX + LENGTH <= BATCH && BATCH <= RING, "any frame fits");
 
@@ -155,7 +155,7 @@ static int send_all(struct hm_frame_stream *stream, int fd, const uint8_t *data,
         if (sent < 0 && errno != EAGAIN && errno != EINTR) {
             return errno;
         }
-        int error = sent < 0 ? wait_for(stream, fd, POLLOUT, PATIENCE_MS) : 0;
+        int error = sent < 0 ? wait_for(stream, fd, POLLOUT, EXTRA_WAIT_MS) : 0;
         if (error) {
             return error;
         }
@@ -168,7 +168,7 @@ static int send_all(struct hm_frame_stream *stream, int fd, const uint8_t *data,
 static int receive_all(struct hm_frame_stream *stream, int fd, uint8_t *out, size_t size)
 {
     while (size > 0) {
-        int error = wait_for(stream, fd, POLLIN, PATIENCE_MS);
+        int error = wait_for(stream, fd, POLLIN, EXTRA_WAIT_MS);
         ssize_t got = error ? 0 : recv(fd, out, size, 0);
         if (error || got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR)) {
             return error ? error : got == 0 ? ECONNRESET : errno;
@@ -219,7 +219,7 @@ static int connect_receiver(struct hm_frame_stream *stream, int fd)
         error = errno;
     }
     if (error == EINPROGRESS) {
-        error = wait_for(stream, fd, POLLOUT, PATIENCE_MS);
+        error = wait_for(stream, fd, POLLOUT, EXTRA_WAIT_MS);
         if (!error && getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) {
             error = errno;
         }

@@ -6,46 +6,46 @@
 #include <hivemind/dns_zones.h>
 
 /* Request numbers. */
-#define HM_DNS_ASK_ZONES  122u /* dns_zones_ask, answered with a dns_list */
-#define HM_DNS_ASK_FORGET 124u /* response: a message and the log index */
+#define HM_DNS_REQUEST_ZONES  122u /* dns_zones_request, answered with a dns_list */
+#define HM_DNS_REQUEST_FORGET 124u /* response: a message and the log index */
 
 /* Explains the answer for a name: {"name": .., "type": ..}; `type` is optional. The answer is
  * JSON. */
-#define HM_DNS_ASK_WHY 1u
+#define HM_DNS_REQUEST_WHY 1u
 
-#define HM_DNS_ASK_EDIT    2u /* response as for HM_DNS_ASK_FORGET */
-#define HM_DNS_ASK_RECORDS 3u /* dns_names_ask, answered with dns_names */
-/* Response as for HM_DNS_ASK_EDIT, plus a list of records that would not be served, with
+#define HM_DNS_REQUEST_EDIT    2u /* response as for HM_DNS_REQUEST_FORGET */
+#define HM_DNS_REQUEST_RECORDS 3u /* dns_names_request, answered with dns_names */
+/* Response as for HM_DNS_REQUEST_EDIT, plus a list of records that would not be served, with
  * reasons. */
-#define HM_DNS_ASK_IMPORT       4u
+#define HM_DNS_REQUEST_IMPORT   4u
 #define HM_DNS_IMPORT_NAMES_MAX 256u /* limit for the changes of one write */
 /* Request: a zone and the last name received. Response: a page of records (export_requests.c). */
-#define HM_DNS_ASK_EXPORT 5u
+#define HM_DNS_REQUEST_EXPORT 5u
 
-#define HM_DNS_ASK_SERIAL 6u /* response as for HM_DNS_ASK_EDIT */
-/* Commits the receiving node's configuration of a zone. Request: dns_forget_ask. Response as for
- * HM_DNS_ASK_EDIT. */
-#define HM_DNS_ASK_COMMIT 8u
+#define HM_DNS_REQUEST_SERIAL 6u /* response as for HM_DNS_REQUEST_EDIT */
+/* Commits the receiving node's configuration of a zone. Request: dns_zone_operation. Response as
+ * for HM_DNS_REQUEST_EDIT. */
+#define HM_DNS_REQUEST_COMMIT 8u
 
 /* TRANSFER makes every DNS node transfer a secondary zone. NOTIFY notifies the secondaries of a
- * zone. Request: dns_forget_ask. Response: a message. */
-#define HM_DNS_ASK_TRANSFER 10u
-#define HM_DNS_ASK_NOTIFY   11u
+ * zone. Request: dns_zone_operation. Response: a message. */
+#define HM_DNS_REQUEST_TRANSFER 10u
+#define HM_DNS_REQUEST_NOTIFY   11u
 
-/* Request: dns_zones_ask. Response: a JSON object with an entry for each zone on that page that
+/* Request: dns_zones_request. Response: a JSON object with an entry for each zone on that page that
  * the node serves, with its `serial`, the number of `names`, and its `age` in seconds. */
-#define HM_DNS_ASK_CONTENT 12u
+#define HM_DNS_REQUEST_CONTENT 12u
 
-/* In the reply to HM_DNS_ASK_RECORDS, separates a name from the role that publishes its
+/* In the reply to HM_DNS_REQUEST_RECORDS, separates a name from the role that publishes its
  * addresses. */
 #define HM_DNS_LIST_ROLE " from="
 
-#define HM_DNS_ASK_KEY 16u /* answered with dns_key_items */
+#define HM_DNS_REQUEST_KEY 16u /* answered with dns_key_items */
 
 /* Between dns nodes: requests the secret that encrypts their keys (core/roles/shared_secret.h). */
-#define HM_DNS_ASK_SECRET 17u
+#define HM_DNS_REQUEST_SECRET 17u
 
-#define HM_DNS_OWN_BYTES_MAX    32768u /* limit for one name */
+#define HM_DNS_STATIC_BYTES_MAX 32768u /* limit for one name */
 #define HM_DNS_LIST_SERVERS_MAX 256u
 #define HM_DNS_LIST_NAMES_MAX   1024u
 #define HM_DNS_TSIG_KEYS_MAX    1000u /* limit for the cluster */
@@ -59,15 +59,15 @@ enum hm_dns_edit_kind {
     HM_DNS_EDIT_KINDS,
 };
 
-/* `hivemind dns ds` and `dns rollover`: a dnssec_ask or dnssec_take. The answer has the state of
- * the zone's keys (hm_dnssec_state_read), also after an error. */
-#define HM_DNSSEC_ASK 20u
+/* `hivemind dns ds` and `dns rollover`: a dnssec_request or dnssec_import. The answer has the state
+ * of the zone's keys (hm_dnssec_state_read), also after an error. */
+#define HM_DNSSEC_REQUEST 20u
 enum hm_dnssec_wish {
     HM_DNSSEC_REPORT,
     HM_DNSSEC_ROLL,    /* replace the key */
     HM_DNSSEC_CONFIRM, /* the parent zone has the DS record of the new key */
     HM_DNSSEC_RESTART, /* the keys are lost: start again with a new one */
-    HM_DNSSEC_TAKE,    /* sign with `secret` from now on, a key from another server */
+    HM_DNSSEC_IMPORT,  /* sign with `secret` from now on, a key from another server */
     HM_DNSSEC_WISHES
 };
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static uint8_t lower(uint8_t byte)
+static uint8_t to_lower(uint8_t byte)
 {
     return byte >= 'A' && byte <= 'Z' ? (uint8_t)(byte + ('a' - 'A')) : byte;
 }
@@ -50,7 +50,7 @@ enum hm_status hm_dns_name_parse(const char *text, struct hm_dns_name *out)
                 size + 1 + length + 1 >= HM_DNS_NAME_MAX) {
                 return HM_BAD_ARGUMENT;
             }
-            name.wire[size + 1 + length++] = lower((uint8_t)character);
+            name.wire[size + 1 + length++] = to_lower((uint8_t)character);
         }
         if (length == 0) {
             return HM_BAD_ARGUMENT;
@@ -149,7 +149,7 @@ enum hm_status hm_dns_name_prepend(struct hm_bytes label, const struct hm_dns_na
     struct hm_dns_name name;
     name.wire[0] = (uint8_t)label.size;
     for (size_t i = 0; i < label.size; i++) {
-        name.wire[1 + i] = lower(label.data[i]);
+        name.wire[1 + i] = to_lower(label.data[i]);
     }
     memcpy(name.wire + 1 + label.size, base->wire, base->size);
     name.size = (uint8_t)(label.size + 1 + base->size);

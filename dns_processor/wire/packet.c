@@ -310,8 +310,8 @@ size_t hm_dns_reply_end(struct hm_dns_reply *reply, struct hm_bytes packet,
         reply->size += HM_DNS_OPT_SIZE;
         reply->additional_count++;
     }
-    uint16_t asked = hm_dns_get16(packet.data + 2);
-    unsigned flags = FLAG_QR | (asked & (FLAG_OPCODE | FLAG_RD | FLAG_CD)) | (rcode & 15U);
+    uint16_t requested = hm_dns_get16(packet.data + 2);
+    unsigned flags = FLAG_QR | (requested & (FLAG_OPCODE | FLAG_RD | FLAG_CD)) | (rcode & 15U);
     flags |= reply->authoritative ? FLAG_AA : 0U;
     flags |= reply->truncated ? FLAG_TC : 0U;
     uint8_t *header = reply->data;

@@ -27,7 +27,7 @@ struct hm_dns_record_type {
 };
 
 /* Returns the size of a fixed-size field by its code in `parts`, or 0 for other fields. */
-static inline size_t hm_dns_part_size(char part)
+static inline size_t hm_dns_field_size(char part)
 {
     return part == 'b' || part == 'a'   ? 1
            : part == 's' || part == 'c' ? 2

@@ -248,7 +248,7 @@ static enum hm_dns_tsig_result find_signature(struct hm_bytes message, struct si
     return at == message.size ? HM_DNS_TSIG_NONE : HM_DNS_TSIG_MALFORMED;
 }
 
-static enum hm_dns_tsig_result refuse(struct hm_dns_tsig *tsig, uint16_t error)
+static enum hm_dns_tsig_result set_tsig_error(struct hm_dns_tsig *tsig, uint16_t error)
 {
     tsig->error = error;
     return HM_DNS_TSIG_BAD;
@@ -256,8 +256,8 @@ static enum hm_dns_tsig_result refuse(struct hm_dns_tsig *tsig, uint16_t error)
 
 /* Verifies the MAC, and then the time (sections 5.2.2 and 5.2.3), with a digest that has been
  * started. */
-static enum hm_dns_tsig_result verify(struct hm_dns_tsig *tsig, const uint8_t *message,
-                                      const struct signature *signature, uint64_t now)
+static enum hm_dns_tsig_result verify_signature(struct hm_dns_tsig *tsig, const uint8_t *message,
+                                                const struct signature *signature, uint64_t now)
 {
     size_t full = hm_dns_tsig_mac_size(tsig->key.algorithm);
     size_t size = signature->mac.size;
@@ -273,14 +273,14 @@ static enum hm_dns_tsig_result verify(struct hm_dns_tsig *tsig, const uint8_t *m
     uint8_t mac[HM_DNS_TSIG_MAC_MAX];
     digest_end(tsig, mac);
     if (sodium_memcmp(mac, signature->mac.data, size) != 0) {
-        return refuse(tsig, HM_DNS_TSIG_BADSIG);
+        return set_tsig_error(tsig, HM_DNS_TSIG_BADSIG);
     }
     memcpy(tsig->mac, mac, size);
     tsig->mac_size = size;
     tsig->peer_time = signature->time;
     uint64_t apart = now > signature->time ? now - signature->time : signature->time - now;
     return apart > hm_min(signature->fudge, HM_DNS_TSIG_FUDGE_MAX)
-               ? refuse(tsig, HM_DNS_TSIG_BADTIME)
+               ? set_tsig_error(tsig, HM_DNS_TSIG_BADTIME)
                : HM_DNS_TSIG_GOOD;
 }
 
@@ -291,9 +291,9 @@ static void cut_signature(uint8_t *message, size_t *size, const struct signature
     *size = signature->at;
 }
 
-enum hm_dns_tsig_result hm_dns_tsig_take_request(uint8_t *message, size_t *size, uint64_t now,
-                                                 hm_dns_tsig_find *find, void *context,
-                                                 struct hm_dns_tsig *out)
+enum hm_dns_tsig_result hm_dns_tsig_verify_request(uint8_t *message, size_t *size, uint64_t now,
+                                                   hm_dns_tsig_find *find, void *context,
+                                                   struct hm_dns_tsig *out)
 {
     struct signature signature;
     enum hm_dns_tsig_result result = find_signature((struct hm_bytes){message, *size}, &signature);
@@ -307,26 +307,26 @@ enum hm_dns_tsig_result hm_dns_tsig_take_request(uint8_t *message, size_t *size,
     out->key.name = signature.key_name;
     out->algorithm_name = signature.algorithm_name;
     if (!known) {
-        return refuse(out, HM_DNS_TSIG_BADKEY);
+        return set_tsig_error(out, HM_DNS_TSIG_BADKEY);
     }
     digest_begin(out);
-    return verify(out, message, &signature, now);
+    return verify_signature(out, message, &signature, now);
 }
 
 /* Processes an unsigned message of a response. The first message must be signed; the caller
  * checks the last message. */
-static enum hm_dns_tsig_result take_unsigned(struct hm_dns_tsig *tsig, struct hm_bytes message)
+static enum hm_dns_tsig_result handle_unsigned(struct hm_dns_tsig *tsig, struct hm_bytes message)
 {
     if (!tsig->continues || tsig->unsigned_count == UNSIGNED_MAX) {
-        return refuse(tsig, HM_DNS_TSIG_BADSIG);
+        return set_tsig_error(tsig, HM_DNS_TSIG_BADSIG);
     }
     tsig->unsigned_count++;
     digest_bytes(tsig, message);
     return HM_DNS_TSIG_NONE;
 }
 
-enum hm_dns_tsig_result hm_dns_tsig_take_answer(struct hm_dns_tsig *tsig, uint8_t *message,
-                                                size_t *size, uint64_t now)
+enum hm_dns_tsig_result hm_dns_tsig_verify_answer(struct hm_dns_tsig *tsig, uint8_t *message,
+                                                  size_t *size, uint64_t now)
 {
     struct signature signature;
     enum hm_dns_tsig_result result = find_signature((struct hm_bytes){message, *size}, &signature);
@@ -337,23 +337,23 @@ enum hm_dns_tsig_result hm_dns_tsig_take_answer(struct hm_dns_tsig *tsig, uint8_
         digest_begin(tsig);
     }
     if (result == HM_DNS_TSIG_NONE) {
-        return take_unsigned(tsig, (struct hm_bytes){message, *size});
+        return handle_unsigned(tsig, (struct hm_bytes){message, *size});
     }
     cut_signature(message, size, &signature);
     if (!hm_dns_name_equal(&signature.key_name, &tsig->key.name) ||
         !hm_dns_name_equal(&signature.algorithm_name, &tsig->algorithm_name)) {
-        return refuse(tsig, HM_DNS_TSIG_BADKEY);
+        return set_tsig_error(tsig, HM_DNS_TSIG_BADKEY);
     }
     if (signature.mac.size == 0) { /* the peer does not know the key, or has another secret */
-        return refuse(tsig, signature.error != 0 ? signature.error : HM_DNS_TSIG_BADSIG);
+        return set_tsig_error(tsig, signature.error != 0 ? signature.error : HM_DNS_TSIG_BADSIG);
     }
-    result = verify(tsig, message, &signature, now);
+    result = verify_signature(tsig, message, &signature, now);
     tsig->continues = true;
     if (result == HM_DNS_TSIG_GOOD && signature.error != 0) {
         if (signature.other.size == TIME_BYTES) { /* with BADTIME: the time of the peer's clock */
             tsig->peer_time = get_time(signature.other.data);
         }
-        return refuse(tsig, signature.error);
+        return set_tsig_error(tsig, signature.error);
     }
     return result;
 }

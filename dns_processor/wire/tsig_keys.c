@@ -12,7 +12,7 @@ struct hm_dns_tsig_keys *hm_dns_tsig_keys_new(size_t count)
     return keys;
 }
 
-static int compare(const void *a, const void *b)
+static int compare_keys(const void *a, const void *b)
 {
     const struct hm_dns_tsig_key *first = a;
     const struct hm_dns_tsig_key *second = b;
@@ -21,7 +21,7 @@ static int compare(const void *a, const void *b)
 
 void hm_dns_tsig_keys_sort(struct hm_dns_tsig_keys *keys)
 {
-    HM_SORT(keys->keys, keys->count, compare);
+    HM_SORT(keys->keys, keys->count, compare_keys);
 }
 
 void hm_dns_tsig_keys_free(struct hm_dns_tsig_keys *keys)
@@ -39,7 +39,7 @@ bool hm_dns_tsig_keys_find(void *context, const struct hm_dns_name *name,
     const struct hm_dns_tsig_keys *keys = *table;
     struct hm_dns_tsig_key wanted = {.name = *name};
     const struct hm_dns_tsig_key *found =
-        keys ? bsearch(&wanted, keys->keys, keys->count, sizeof *keys->keys, compare) : NULL;
+        keys ? bsearch(&wanted, keys->keys, keys->count, sizeof *keys->keys, compare_keys) : NULL;
     if (!found) {
         return false;
     }

@@ -31,8 +31,8 @@ static enum hm_status init_auth(struct hm_module_ctx *ctx, const struct hm_conf_
     return HM_OK;
 }
 
-static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
-                   const struct hm_conf_node *)
+static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
+                          const struct hm_conf_node *)
 {
     struct auth *auth = hm_module_state(ctx);
     auth->section = section;
@@ -73,7 +73,7 @@ static void answer_who_may(struct hm_module_ctx *ctx, const struct hm_request *r
 
 /* Checks every write request, including forwarded requests such as a zone removal, so that an
  * unauthorized member gets the error before the confirmation prompt. */
-static enum hm_status request(struct hm_module_ctx *ctx, const struct hm_request *request)
+static enum hm_status check_request(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
     char text[HM_ID_TEXT_BYTES];
     struct hm_id from = hm_request_from(request);
@@ -100,6 +100,6 @@ const struct hm_module hm_auth_module = {
     .schema = &schema,
     .state_size = sizeof(struct auth),
     .init = init_auth,
-    .reload = reload,
-    .request = request,
+    .reload = reload_config,
+    .request = check_request,
 };

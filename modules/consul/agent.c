@@ -36,7 +36,7 @@ static void put_service(struct hm_http_call *call, const struct hm_message *repl
 {
     struct hm_consul_registration read;
     struct hm_consul_refusal refusal = {0};
-    json_auto_t *body = hm_consul_query_own_services(call, reply) ? hm_consul_body(call) : NULL;
+    json_auto_t *body = hm_consul_query_local_services(call, reply) ? hm_consul_body(call) : NULL;
     if (body &&
         !hm_consul_registration_read(body, hm_consul_of(call), &call->arena, &read, &refusal)) {
         hm_http_refuse(call, refusal.http_status, "%s", refusal.text);
@@ -52,7 +52,7 @@ static void drop_service(struct hm_http_call *call, const struct hm_message *rep
 {
     struct hm_http_instance found;
     const char *id = hm_conf_text(call->values, "id");
-    if (!hm_consul_query_own_services(call, reply)) {
+    if (!hm_consul_query_local_services(call, reply)) {
         return;
     }
     if (!hm_http_instances_find(reply, id, &found)) {
@@ -65,10 +65,10 @@ static void drop_service(struct hm_http_call *call, const struct hm_message *rep
 
 /* ---- local services ---- */
 
-static void get_own(struct hm_http_call *call, const struct hm_message *reply)
+static void get_local_services(struct hm_http_call *call, const struct hm_message *reply)
 {
     bool of_checks = strstr(call->route->path, "/checks");
-    if (!hm_http_ask_checks(call, reply, &HM_MSG(instances_query, .own = true), of_checks)) {
+    if (!hm_http_query_checks(call, reply, &HM_MSG(instances_query, .own = true), of_checks)) {
         return;
     }
     struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
@@ -106,7 +106,7 @@ static void set_maintenance(struct hm_http_call *call, const struct hm_message *
     enum hm_instance_change what = hm_consul_is_given(call, "enable") ? HM_DRAIN : HM_UNDRAIN;
     const struct hm_instance_view all = {0};
     struct hm_http_instance service;
-    if (!hm_consul_query_own_services(call, reply)) {
+    if (!hm_consul_query_local_services(call, reply)) {
         return;
     }
     if (id && !hm_http_instances_find(reply, id, &service)) {
@@ -140,8 +140,8 @@ static const struct hm_conf_key service_keys[] = {HM_CONSUL_ID_KEY, ENABLE_KEY,
     }
 
 const struct hm_http_route hm_consul_agent[] = {
-    READ("services", own_keys, get_own, "list the services of this host by ID"),
-    READ("checks", own_keys, get_own, "list the health checks of this host by ID"),
+    READ("services", own_keys, get_local_services, "list the services of this host by ID"),
+    READ("checks", own_keys, get_local_services, "list the health checks of this host by ID"),
     READ("service/{id}", id_keys, get_one, "get a service of this host"),
     HM_CONSUL_CHANGE("PUT", "service/register", register_keys, put_service, "register a service"),
     HM_CONSUL_CHANGE("PUT", "service/maintenance/{id}", service_keys, set_maintenance,

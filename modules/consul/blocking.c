@@ -73,7 +73,7 @@ bool hm_consul_blocking_read(const char *index, const char *wait, struct hm_cons
     return true;
 }
 
-struct hm_consul_blocking hm_consul_blocking_take(char *target)
+struct hm_consul_blocking hm_consul_blocking_extract(char *target)
 {
     struct hm_consul_blocking blocking = {.wait_ms = HM_CONSUL_BLOCKING_MS};
     HM_AUTO_FREE char *rest = hm_copy_text(target);

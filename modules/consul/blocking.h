@@ -38,4 +38,4 @@ struct hm_consul_blocking {
 bool hm_consul_blocking_read(const char *index, const char *wait, struct hm_consul_blocking *out);
 /* Removes `index` and `wait` from a request target, so that equal queries have equal targets.
  * Invalid values stay, and are refused with the route's other parameters. */
-struct hm_consul_blocking hm_consul_blocking_take(char *target);
+struct hm_consul_blocking hm_consul_blocking_extract(char *target);

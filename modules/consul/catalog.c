@@ -14,7 +14,7 @@
 
 /* ---- a service ---- */
 
-static bool begins(const char *text, const char *with)
+static bool has_prefix(const char *text, const char *with)
 {
     return strncmp(text, with, strlen(with)) == 0;
 }
@@ -24,8 +24,8 @@ json_t *hm_consul_tags_json(const struct hm_instance_view *instance)
     json_t *tags = json_array();
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-        if (!begins(tag, HM_HTTP_ID_TAG) && !begins(tag, HM_CONSUL_META) &&
-            !begins(tag, HM_CHECK_TAG)) {
+        if (!has_prefix(tag, HM_HTTP_ID_TAG) && !has_prefix(tag, HM_CONSUL_META) &&
+            !has_prefix(tag, HM_CHECK_TAG)) {
             json_array_append_new(tags, json_string(tag));
         }
     }
@@ -38,7 +38,7 @@ static json_t *meta_json(const struct hm_instance_view *instance)
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
         const char *value = strchr(tag, '=');
-        if (begins(tag, HM_CONSUL_META) && value) {
+        if (has_prefix(tag, HM_CONSUL_META) && value) {
             char key[HM_TAG_BYTES_MAX + 1];
             const char *start = tag + strlen(HM_CONSUL_META);
             snprintf(key, sizeof key, "%.*s", (int)(value - start), start);
@@ -148,7 +148,7 @@ static bool has_tags(const struct hm_http_call *call, const struct hm_instance_v
 }
 
 /* Returns true if the instance matches the request's tag, passing and node filters. */
-static bool fits(const struct hm_http_call *call, const struct hm_http_instance *service)
+static bool matches_filters(const struct hm_http_call *call, const struct hm_http_instance *service)
 {
     const char *node = hm_consul_argument(call, "node");
     return has_tags(call, service->instance) &&
@@ -166,13 +166,13 @@ static void get_instances(struct hm_http_call *call, const struct hm_message *re
         of_catalog                                      ? add_catalog
         : strstr(call->route->path, "/health/service/") ? add_health
                                                         : hm_consul_add_checks;
-    if (hm_http_ask_checks(call, reply, &query,
-                           !of_catalog && !hm_consul_is_given(call, "passing"))) {
+    if (hm_http_query_checks(call, reply, &query,
+                             !of_catalog && !hm_consul_is_given(call, "passing"))) {
         struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
         struct hm_http_instance service;
         json_t *list = json_array();
         while (hm_http_instances_next(&walk, &service)) {
-            if (fits(call, &service)) {
+            if (matches_filters(call, &service)) {
                 add(call, &service, list);
             }
         }
@@ -248,7 +248,7 @@ static void get_node(struct hm_http_call *call, const struct hm_message *reply)
     const struct hm_name name = hm_name_of(hm_consul_argument(call, "node"));
     struct hm_member *member = call->own;
     if (!reply) {
-        hm_http_ask(call, &HM_MSG(members_query), 0);
+        hm_http_query(call, &HM_MSG(members_query), 0);
     } else if (hm_http_refused(call, reply,
                                member ? HM_MSG_instances_reply : HM_MSG_members_reply)) {
         return;
@@ -260,7 +260,7 @@ static void get_node(struct hm_http_call *call, const struct hm_message *reply)
         if (found) {
             call->own = member = hm_arena_alloc(&call->arena, 1, sizeof *member);
             *member = found->member;
-            hm_http_ask(call, &HM_MSG(instances_query), 0);
+            hm_http_query(call, &HM_MSG(instances_query), 0);
         } else {
             hm_http_respond(call, 200, json_null());
         }

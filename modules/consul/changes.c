@@ -58,23 +58,23 @@ void hm_consul_change(struct hm_http_call *call, const struct hm_message *reply)
     }
     uint64_t index = change->index;
     if (change->next < change->count) {
-        hm_http_ask(call, &change->steps[change->next++], HM_HTTP_WAIT_MS);
+        hm_http_query(call, &change->steps[change->next++], HM_HTTP_WAIT_MS);
     } else if (index) {
         change->index = 0;
-        hm_http_await_own(call, index);
+        hm_http_await_local_apply(call, index);
     } else {
         struct hm_buf none = {0};
         hm_http_respond_response(call, 200, hm_http_response(&none, NULL));
     }
 }
 
-bool hm_consul_query_own_services(struct hm_http_call *call, const struct hm_message *reply)
+bool hm_consul_query_local_services(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct change *change = call->own;
     if (!reply) {
         call->own = change = hm_arena_alloc(&call->arena, 1, sizeof *change);
         change->lists_services = true;
-        hm_http_ask(call, &HM_MSG(instances_query, .own = true), 0);
+        hm_http_query(call, &HM_MSG(instances_query, .own = true), 0);
         return false;
     }
     if (!change->lists_services) {

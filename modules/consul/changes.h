@@ -6,7 +6,7 @@
 
 /* Drives a change: first queries this host's services, and later consumes the replies to the
  * steps. Returns true when `reply` contains the services; the handler then adds its steps. */
-bool hm_consul_query_own_services(struct hm_http_call *call, const struct hm_message *reply);
+bool hm_consul_query_local_services(struct hm_http_call *call, const struct hm_message *reply);
 
 void hm_consul_add_step(struct hm_http_call *call, struct hm_message step);
 /* Returns a step that changes an instance on this host. An instance without a service means all. */

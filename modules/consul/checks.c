@@ -47,12 +47,12 @@ static bool next_check(const struct hm_http_instance *service, uint32_t *at,
 /* ---- as JSON ---- */
 
 /* Returns the check states that `host` reported, or NULL. */
-static const struct hm_checks_reply *states_of(const struct hm_http_failing_checks *asking,
+static const struct hm_checks_reply *states_of(const struct hm_http_failing_checks *requesting,
                                                const struct hm_name *host)
 {
     const struct hm_name *found =
-        HM_FIND(asking->hosts, asking->count, one, hm_name_equal(one, host));
-    return found ? &asking->states[found - asking->hosts] : NULL;
+        HM_FIND(requesting->hosts, requesting->count, one, hm_name_equal(one, host));
+    return found ? &requesting->states[found - requesting->hosts] : NULL;
 }
 
 /* Strips the "ID: " prefix from a check's output. Output without a prefix belongs to the check
@@ -177,7 +177,7 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
     const char *id = hm_conf_text(call->values, "id");
     struct hm_http_instance service;
     struct hm_check_tag tag;
-    if (!hm_consul_query_own_services(call, reply)) {
+    if (!hm_consul_query_local_services(call, reply)) {
         return;
     }
     struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
@@ -308,7 +308,7 @@ static void put_check(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_consul_refusal refusal = {0};
     struct hm_http_instance service;
-    json_auto_t *body = hm_consul_query_own_services(call, reply) ? hm_consul_body(call) : NULL;
+    json_auto_t *body = hm_consul_query_local_services(call, reply) ? hm_consul_body(call) : NULL;
     const char *id = hm_consul_text(body, "ServiceID", &refusal);
     if (body && *id && hm_http_instances_find(reply, id, &service)) {
         add_check(call, &service, body);
@@ -325,7 +325,7 @@ static void drop_check(struct hm_http_call *call, const struct hm_message *reply
     const char *id = hm_conf_text(call->values, "id");
     struct hm_http_instance service;
     struct hm_check_tag tag;
-    if (!hm_consul_query_own_services(call, reply)) {
+    if (!hm_consul_query_local_services(call, reply)) {
         return;
     }
     struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};

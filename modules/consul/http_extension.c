@@ -74,14 +74,14 @@ static void track_keys(struct hm_consul *consul, struct hm_module_ctx *ctx,
     if (note->kind != HM_CHANGE_RECORD || !hm_records_find(records, &note->scope, note->key)) {
         consul->deletion_index = hm_module_index(ctx);
     }
-    atomic_store(&consul->keys_version, hm_keys_version(records));
+    atomic_store(&consul->keys_version, hm_consul_keys_version(records));
 }
 
 static void on_change(void *state, struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     struct hm_consul *consul = state;
     if (note->kind == HM_CHANGE_ALL ||
-        (note->kind == HM_CHANGE_RECORD && hm_keys_is_own_scope(&note->scope))) {
+        (note->kind == HM_CHANGE_RECORD && hm_consul_keys_is_own_scope(&note->scope))) {
         track_keys(consul, ctx, note);
     }
     hm_machine_names_update(&consul->names, ctx, note);
@@ -141,7 +141,7 @@ static struct hm_http_watch watch_of(void *state, char *target, bool may_wait)
     struct hm_consul *consul = state;
     struct hm_http_watch watch = {.index = hm_consul_indexes_of(&consul->indexes, target)};
     if (watch.index && may_wait) {
-        struct hm_consul_blocking blocking = hm_consul_blocking_take(target);
+        struct hm_consul_blocking blocking = hm_consul_blocking_extract(target);
         /* An index above this node's latest index comes from another node, or from before a data
          * loss. The client's state is unknown, so respond immediately. */
         watch.above = blocking.index <= atomic_load(&consul->indexes.latest) ? blocking.index : 0;

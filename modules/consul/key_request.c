@@ -22,7 +22,7 @@ static const struct hm_record *find_record(const struct run *run, const char *sc
     return hm_records_find(run->records, &name, key);
 }
 
-static enum hm_status refuse(struct run *run, enum hm_status status, const char *reason)
+static enum hm_status reject_request(struct run *run, enum hm_status status, const char *reason)
 {
     hm_buf_append_text(run->output, reason);
     return status;
@@ -59,14 +59,14 @@ static enum hm_status read_records(struct run *run, uint64_t deletion_index)
         request->found_index = hm_max(request->found_index, deletion_index);
     }
     if (request->index && request->found_index <= request->index) {
-        request->seen = hm_keys_version(run->records);
+        request->seen = hm_consul_keys_version(run->records);
         return HM_STALE;
     }
     hm_consul_list_encode(&(struct hm_consul_list){records, (uint32_t)count}, run->output);
     return HM_OK;
 }
 
-static bool covers(const struct run *run, struct hm_bytes key)
+static bool grant_covers(const struct run *run, struct hm_bytes key)
 {
     char text[HM_KEY_BYTES_MAX + 1];
     snprintf(text, sizeof text, "%.*s", HM_TEXT(key));
@@ -77,7 +77,7 @@ static bool covers(const struct run *run, struct hm_bytes key)
  * the token can fill only half of the remaining space. */
 static size_t weight_of(const struct run *run, struct hm_bytes key)
 {
-    return !hm_http_grant_covers(run->grant, "") && covers(run, key) ? 2 : 1;
+    return !hm_http_grant_covers(run->grant, "") && grant_covers(run, key) ? 2 : 1;
 }
 
 /* Returns true if a value of `size` fits, replacing `old` or as a new key. The totals are
@@ -110,8 +110,8 @@ static bool has_capacity(struct run *run, const struct hm_record *old, size_t si
 }
 
 /* Takes the lock for the session, if it is free. */
-static enum hm_status take_lock(struct run *run, const struct hm_consul_key *before,
-                                struct hm_consul_key *value)
+static enum hm_status acquire_lock(struct run *run, const struct hm_consul_key *before,
+                                   struct hm_consul_key *value)
 {
     const struct hm_key_request *request = run->request;
     char *id = hm_arena_alloc(&run->arena, HM_ID_TEXT_BYTES, 1);
@@ -119,7 +119,7 @@ static enum hm_status take_lock(struct run *run, const struct hm_consul_key *bef
     const struct hm_record *delayed = find_record(run, HM_SCOPE_KEY_DELAYS, request->key);
     struct hm_consul_delay delay = {0};
     if (!find_record(run, HM_SCOPE_KEY_SESSIONS, session)) {
-        return refuse(run, HM_NOT_FOUND, "invalid session");
+        return reject_request(run, HM_NOT_FOUND, "invalid session");
     }
     hm_write_require(run->records, HM_SCOPE_KEY_SESSIONS, session, &run->write);
     if (hm_id_equal(&before->session, &request->session)) {
@@ -158,14 +158,15 @@ static enum hm_status put_key(struct run *run)
         status = hm_id_equal(&value->session, &request->session) ? HM_OK : HM_EXISTS;
         value->session = (struct hm_id){{0}};
     } else if (request->lock == HM_KEYS_ACQUIRE) {
-        status = take_lock(run, &before, value);
+        status = acquire_lock(run, &before, value);
     }
     if (status == HM_OK && !has_capacity(run, old, value->value.size)) {
-        return refuse(run, HM_FULL,
-                      "limit reached for the number or total size of keys in the cluster or in "
-                      "this token's scope; delete unused keys (see `hivemind help limits`)");
+        return reject_request(
+            run, HM_FULL,
+            "limit reached for the number or total size of keys in the cluster or in "
+            "this token's scope; delete unused keys (see `hivemind help limits`)");
     }
-    hm_keys_change(run->records, request->key, &request->value, &run->arena, &run->write);
+    hm_consul_keys_change(run->records, request->key, &request->value, &run->arena, &run->write);
     return status;
 }
 
@@ -180,8 +181,8 @@ static enum hm_status delete_keys(struct run *run)
     for (size_t i = range.first; i < range.end && !request->more; i++) {
         request->more = run->write.changes_count == HM_WRITE_CHANGES_MAX;
         if (!request->more) {
-            hm_keys_change(run->records, run->records->items[i]->key, NULL, &run->arena,
-                           &run->write);
+            hm_consul_keys_change(run->records, run->records->items[i]->key, NULL, &run->arena,
+                                  &run->write);
         }
     }
     return HM_OK;
@@ -193,8 +194,9 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
     struct hm_consul_session *session = &request->new_session;
     struct hm_range all = hm_records_range(run->records, HM_SCOPE_KEY_SESSIONS);
     if (session->host.size && !hm_name_equal_nocase(&session->host, hm_module_name(ctx))) {
-        return refuse(run, HM_BAD_ARGUMENT,
-                      "a session can be created only for the node that receives the request");
+        return reject_request(
+            run, HM_BAD_ARGUMENT,
+            "a session can be created only for the node that receives the request");
     }
     size_t count = all.end - all.first;
     if (!hm_http_grant_covers(run->grant, "")) { /* as for keys */
@@ -202,7 +204,7 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
                         memcmp((*one)->key.data, request->key.data, HM_KEYS_OWNER_DIGITS) == 0);
     }
     if (count >= HM_KEY_SESSIONS_MAX) {
-        return refuse(run, HM_FULL, "session limit reached; destroy unused sessions");
+        return reject_request(run, HM_FULL, "session limit reached; destroy unused sessions");
     }
     session->host = *hm_module_name(ctx);
     session->node = hm_id_is_none(&session->node) ? session->node : hm_module_node_id(ctx);
@@ -217,7 +219,8 @@ static enum hm_status destroy_session(struct run *run)
     struct hm_key_request *request = run->request;
     const struct hm_record *session = find_record(run, request->scope, request->key);
     if (session) {
-        hm_keys_end_session(run->records, session, request->time_ms, &run->arena, &run->write);
+        hm_consul_keys_end_session(run->records, session, request->time_ms, &run->arena,
+                                   &run->write);
         const struct hm_change *last = &run->write.changes[run->write.changes_count - 1];
         request->more = !hm_name_is(&last->scope, HM_SCOPE_KEY_SESSIONS);
     }
@@ -233,7 +236,7 @@ static enum hm_status run_operation(struct run *run)
     struct hm_consul_key found = {0};
     if (HM_FIND(run->write.changes, run->write.changes_count, change,
                 hm_bytes_equal(change->key, request->key))) {
-        return refuse(run, HM_EXISTS, "the key was already modified in this transaction");
+        return reject_request(run, HM_EXISTS, "the key was already modified in this transaction");
     }
     if (request->what != HM_KEYS_READ) {
         return request->what == HM_KEYS_PUT ? put_key(run) : delete_keys(run);
@@ -272,7 +275,7 @@ static bool may_write(struct run *run)
 {
     const struct hm_change *other =
         HM_FIND(run->write.changes, run->write.changes_count, change,
-                hm_name_is(&change->scope, HM_SCOPE_KEYS) && !covers(run, change->key));
+                hm_name_is(&change->scope, HM_SCOPE_KEYS) && !grant_covers(run, change->key));
     if (other) {
         hm_buf_printf(run->output, "this token can modify only %s, not %.*s", run->grant->scope,
                       HM_TEXT(other->key));
@@ -285,7 +288,7 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
 {
     struct hm_key_request *request = run->request;
     request->more = false;
-    if (hm_keys_version(run->records) < request->version) {
+    if (hm_consul_keys_version(run->records) < request->version) {
         request->seen = request->version - 1;
         return HM_STALE;
     }
@@ -304,7 +307,7 @@ static enum hm_status run_request(struct hm_module_ctx *ctx, struct hm_http_call
         status = HM_DENIED;
     }
     if (status == HM_OK && run->write.changes_count) {
-        struct hm_module_write view = hm_keys_module_write(&run->write);
+        struct hm_module_write view = hm_consul_keys_module_write(&run->write);
         *write = hm_module_write(ctx, &view, hm_module_now(ctx) + HM_HTTP_WAIT_MS);
     }
     return status;

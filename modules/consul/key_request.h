@@ -54,7 +54,7 @@ struct hm_key_request {
     hm_ms until;
 };
 
-/* The `run` function of struct hm_http_question; `call->own` is the request. Returns:
+/* The `run` function of struct hm_http_node_request; `call->own` is the request. Returns:
  * - HM_OK: `output` holds the records as a consul_list, or `write` is the write id, or nothing
  *   changed.
  * - HM_EXISTS: a condition on the key, its index or its lock failed.

@@ -33,7 +33,7 @@ static void query_leader(struct hm_http_call *call)
         &clock);
     hm_message_encode(
         &question, &HM_MSG(leader_query, .role = hm_name_of("http"), .body = hm_buf_view(&clock)));
-    hm_http_ask(
+    hm_http_query(
         call, &HM_MSG(log_query, .name = hm_name_of("events"), .data = hm_buf_view(&question)), 0);
 }
 
@@ -385,7 +385,7 @@ static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
 }
 
 /* Returns false after rejecting the request. */
-static bool fits(struct hm_http_call *call, const struct hm_key_request *request)
+static bool check_limits(struct hm_http_call *call, const struct hm_key_request *request)
 {
     size_t size = request->value.value.size;
     if (request->key.size > HM_KEY_BYTES_MAX || (!request->key.size && !request->recurse)) {
@@ -414,7 +414,7 @@ static void serve_key(struct hm_http_call *call, const struct hm_message *reply)
     request->key = hm_bytes_of_text(hm_conf_text(call->values, "key"));
     request->recurse = hm_consul_is_given(call, "recurse") || hm_consul_is_given(call, "keys");
     request->value = (struct hm_consul_key){.value = hm_buf_view(&call->request->body)};
-    if (fits(call, request) && read_number(call, "cas", &request->has_cas, &request->cas) &&
+    if (check_limits(call, request) && read_number(call, "cas", &request->has_cas, &request->cas) &&
         read_number(call, "flags", &has_flags, &request->value.flags) && read_lock(call, request)) {
         query_leader(call);
     }
@@ -465,7 +465,7 @@ static void read_operation(struct hm_http_call *call, const json_t *json,
     out->cas = strcmp(verb, "check-not-exists") == 0 ? 0 : (uint64_t)json_integer_value(index);
     out->value = (struct hm_consul_key){.value = {bytes, size}};
     out->value.flags = (uint64_t)json_integer_value(hm_consul_field(json, "Flags"));
-    if (fits(call, out) && out->lock != HM_KEYS_PLAIN) {
+    if (check_limits(call, out) && out->lock != HM_KEYS_PLAIN) {
         (void)may_use(call, &out->session);
     }
 }

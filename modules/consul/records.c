@@ -4,7 +4,7 @@
 
 static const char *const scopes[] = {HM_SCOPE_KEYS, HM_SCOPE_KEY_SESSIONS, HM_SCOPE_KEY_DELAYS};
 
-uint64_t hm_keys_version(const struct hm_records *records)
+uint64_t hm_consul_keys_version(const struct hm_records *records)
 {
     uint64_t version = 0;
     for (size_t i = 0; i < HM_COUNT(scopes); i++) {
@@ -14,12 +14,12 @@ uint64_t hm_keys_version(const struct hm_records *records)
     return version;
 }
 
-bool hm_keys_is_own_scope(const struct hm_name *scope)
+bool hm_consul_keys_is_own_scope(const struct hm_name *scope)
 {
     return HM_FIND(scopes, HM_COUNT(scopes), name, hm_name_is(scope, *name)) != NULL;
 }
 
-struct hm_module_write hm_keys_module_write(const struct hm_request_write *write)
+struct hm_module_write hm_consul_keys_module_write(const struct hm_request_write *write)
 {
     return (struct hm_module_write){.conditions =
                                         (struct hm_module_condition *)(void *)write->conditions,
@@ -28,9 +28,9 @@ struct hm_module_write hm_keys_module_write(const struct hm_request_write *write
                                     .changes_count = write->changes_count};
 }
 
-void hm_keys_change(const struct hm_records *records, struct hm_bytes key,
-                    const struct hm_consul_key *value, struct hm_arena *arena,
-                    struct hm_request_write *write)
+void hm_consul_keys_change(const struct hm_records *records, struct hm_bytes key,
+                           const struct hm_consul_key *value, struct hm_arena *arena,
+                           struct hm_request_write *write)
 {
     HM_LOCAL(hm_buf, bytes);
     if (value) {
@@ -39,8 +39,9 @@ void hm_keys_change(const struct hm_records *records, struct hm_bytes key,
     hm_write_change(records, HM_SCOPE_KEYS, key, value ? &bytes : NULL, arena, write);
 }
 
-void hm_keys_end_session(const struct hm_records *records, const struct hm_record *session,
-                         uint64_t time_ms, struct hm_arena *arena, struct hm_request_write *write)
+void hm_consul_keys_end_session(const struct hm_records *records, const struct hm_record *session,
+                                uint64_t time_ms, struct hm_arena *arena,
+                                struct hm_request_write *write)
 {
     struct hm_range keys = hm_records_range(records, HM_SCOPE_KEYS);
     struct hm_consul_session ended = {0};
@@ -64,7 +65,7 @@ void hm_keys_end_session(const struct hm_records *records, const struct hm_recor
         }
         key.session = (struct hm_id){{0}};
         key.created = key.created ? key.created : record->index;
-        hm_keys_change(records, record->key, deletes ? NULL : &key, arena, write);
+        hm_consul_keys_change(records, record->key, deletes ? NULL : &key, arena, write);
         if (ended.delay_ms) {
             HM_LOCAL(hm_buf, delay);
             hm_consul_delay_encode(&(struct hm_consul_delay){time_ms + ended.delay_ms}, &delay);

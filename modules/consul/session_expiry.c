@@ -50,7 +50,7 @@ static void on_query(struct hm_module_ctx *ctx, uint64_t term, struct hm_bytes r
     if (timer && !timer->is_over) {
         timer->renewed_at = hm_module_now(ctx);
     }
-    clock.version = hm_keys_version(hm_module_records(ctx));
+    clock.version = hm_consul_keys_version(hm_module_records(ctx));
     clock.time_ms = hm_module_leader_time_ms(ctx);
     hm_consul_clock_encode(&clock, reply);
 }
@@ -71,9 +71,9 @@ static bool is_over(const struct hm_module_ctx *ctx, const struct hm_record *rec
 }
 
 /* If the proposal is lost, the next pass repeats it. */
-static void propose(struct hm_module_ctx *ctx, const struct hm_request_write *write)
+static void propose_expiry(struct hm_module_ctx *ctx, const struct hm_request_write *write)
 {
-    struct hm_module_write view = hm_keys_module_write(write);
+    struct hm_module_write view = hm_consul_keys_module_write(write);
     if (write->changes_count) {
         hm_module_propose(ctx, &view);
     }
@@ -109,8 +109,8 @@ static void end_sessions(struct hm_module_ctx *ctx, uint64_t time_ms, hm_ms late
             struct hm_request_write write;
             keys_read += keys.end - keys.first + SESSION_KEYS;
             hm_write_begin(&write, &arena);
-            hm_keys_end_session(records, record, time_ms, &arena, &write);
-            propose(ctx, &write);
+            hm_consul_keys_end_session(records, record, time_ms, &arena, &write);
+            propose_expiry(ctx, &write);
         }
         timers[i - range.first] = timer;
     }
@@ -139,7 +139,7 @@ static void end_delays(struct hm_module_ctx *ctx, uint64_t time_ms)
             hm_write_change(records, HM_SCOPE_KEY_DELAYS, record->key, NULL, &arena, &write);
         }
     }
-    propose(ctx, &write);
+    propose_expiry(ctx, &write);
 }
 
 static void on_lead_tick(struct hm_module_ctx *ctx, hm_ms now, uint64_t term)

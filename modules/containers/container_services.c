@@ -228,12 +228,12 @@ static uint16_t find_port(const struct hm_container *container,
     const char *mode = "";
     json_t *exposed = NULL;
     json_t *ports = NULL;
-    json_t *asked = NULL; /* like `ports`, but HostPort may be missing or a range */
+    json_t *requested = NULL; /* like `ports`, but HostPort may be missing or a range */
     bool is_given = port;
     bool has_other = false;      /* a port other than the label's is published */
     const char *protocol = NULL; /* the first protocol, which is TCP if there are several */
     (void)json_unpack(container->network, "{s:{s:s, s?o}, s:{s?o}, s:{s:o}}", "HostConfig",
-                      "NetworkMode", &mode, "PortBindings", &asked, "Config", "ExposedPorts",
+                      "NetworkMode", &mode, "PortBindings", &requested, "Config", "ExposedPorts",
                       &exposed, "NetworkSettings", "Ports", &ports);
     bool is_open = label->address || strcmp(mode, "host") == 0;
     bool is_udp = HM_FIND(label->announce.tags, label->announce.tags_count, tag,
@@ -252,7 +252,7 @@ static uint16_t find_port(const struct hm_container *container,
         port = other;
         protocol = protocol ? protocol : strchr(key, '/');
         const char *wish =
-            hm_json_text_at(json_array_get(json_object_get(asked, key), 0), "HostPort");
+            hm_json_text_at(json_array_get(json_object_get(requested, key), 0), "HostPort");
         item->is_dynamic_port = !is_open && (atoi(wish) == 0 || strchr(wish, '-'));
         json_array_foreach(value, i, binding) {
             add_published(item, hm_json_text_at(binding, "HostIp"),

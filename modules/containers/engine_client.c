@@ -158,7 +158,7 @@ static int send_request(const char *engine, const char *path)
 }
 
 /* Appends the available data. Returns false at end of file, or when `out` has `limit` bytes. */
-static bool receive(int fd, size_t limit, struct hm_buf *out)
+static bool receive_available(int fd, size_t limit, struct hm_buf *out)
 {
     uint8_t piece[16384];
     ssize_t size = recv(fd, piece, sizeof piece, MSG_DONTWAIT);
@@ -212,7 +212,7 @@ static void handle_event(struct reader *reader, json_t *event)
 
 static void read_events(struct reader *reader)
 {
-    bool is_open = receive(reader->events, ANSWER_BYTES_MAX, &reader->event_bytes);
+    bool is_open = receive_available(reader->events, ANSWER_BYTES_MAX, &reader->event_bytes);
     const char *text = hm_buf_text(&reader->event_bytes);
     const char *end = strrchr(text, '\n');
     size_t size = end ? (size_t)(end + 1 - text) : 0;
@@ -234,7 +234,7 @@ static void read_events(struct reader *reader)
 
 /* Waits until `fd` is readable or the next port check is due. Exited containers are reported to
  * the node immediately, even while the engine hangs. */
-static bool await(struct reader *reader, int fd)
+static bool wait_readable(struct reader *reader, int fd)
 {
     enum { ANSWER, EVENT, NODE, END, COUNT };
     struct pollfd wait[COUNT] = {[ANSWER] = {fd, POLLIN, 0},
@@ -267,7 +267,7 @@ static json_t *request_json(struct reader *reader, const char *id, const char *w
     int fd = send_request(reader->engine, path);
     bool is_open = fd >= 0;
     while (is_open && hm_now_ms() < until) {
-        is_open = !await(reader, fd) || receive(fd, limit, &answer);
+        is_open = !wait_readable(reader, fd) || receive_available(fd, limit, &answer);
     }
     hm_close(fd);
     const char *text = hm_buf_text(&answer);
@@ -378,7 +378,7 @@ static _Noreturn int read_containers(struct hm_given *given)
         if (hm_now_ms() >= reader.list_at) {
             refresh_list(&reader);
         }
-        (void)await(&reader, -1);
+        (void)wait_readable(&reader, -1);
     }
 }
 

@@ -63,7 +63,7 @@ size_t hm_gips_count(const struct hm_module_ctx *ctx, const struct hm_gips *gips
 void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
                     const struct hm_name *site);
 /* Reports problems with this DC's GIPs to `hivemind doctor`. */
-void hm_gips_own_status(struct hm_module_ctx *ctx, const struct hm_gips *gips);
+void hm_gips_local_status(struct hm_module_ctx *ctx, const struct hm_gips *gips);
 /* Appends the GIPs of this DC as JSON. */
 void hm_gips_report(const struct hm_module_ctx *ctx, struct hm_buf *out);
 /* Executes a GIP or drain command, and describes the result in `why`. Returns the write's
@@ -148,7 +148,7 @@ struct hm_dc_draft {
 };
 
 /* Adds this DC's addresses to `self`: dc.address, or else the addresses of all dc nodes. */
-void hm_dc_add_own_addrs(struct hm_module_ctx *ctx, struct hm_dc_site *self);
+void hm_dc_add_local_addrs(struct hm_module_ctx *ctx, struct hm_dc_site *self);
 void hm_dc_draft_fini(struct hm_dc_draft *draft);
 /* Reads the federation record into `draft`, and adds this DC's current addresses. The DC that
  * added this one had only one address, and the nodes may have been replaced since. */

@@ -16,7 +16,7 @@ static void add_addr(struct hm_dc_site *site, const struct hm_addr *addr)
     }
 }
 
-void hm_dc_add_own_addrs(struct hm_module_ctx *ctx, struct hm_dc_site *self)
+void hm_dc_add_local_addrs(struct hm_module_ctx *ctx, struct hm_dc_site *self)
 {
     const struct hm_dc *dc = hm_module_state(ctx);
     const struct hm_module_member *member;
@@ -52,7 +52,7 @@ struct hm_dc_record *hm_dc_load(struct hm_module_ctx *ctx, struct hm_dc_draft *d
         struct hm_dc_site before = *self;
         self->addrs = hm_arena_alloc(&draft->arena, HM_DC_ADDRS_MAX, sizeof *self->addrs);
         self->addrs_count = 0;
-        hm_dc_add_own_addrs(ctx, self);
+        hm_dc_add_local_addrs(ctx, self);
         size_t missing = HM_SUM(self->addrs, self->addrs_count, one, !has_addr(&before, one));
         for (uint32_t i = 0; i < before.addrs_count; i++) {
             add_addr(self, &before.addrs[i]);

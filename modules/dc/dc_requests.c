@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static bool has_own_plan(const struct hm_dc_record *own)
+static bool has_local_plan(const struct hm_dc_record *own)
 {
     return own->state == HM_DC_REVIEW && hm_name_equal(&own->requester, &own->name);
 }
@@ -13,7 +13,7 @@ static bool has_own_plan(const struct hm_dc_record *own)
 static void end_plan(struct hm_module_ctx *ctx, struct hm_dc_draft *draft)
 {
     struct hm_dc_record *own = &draft->record;
-    if (has_own_plan(own)) {
+    if (has_local_plan(own)) {
         hm_dc_send_to_approvers(ctx, own, HM_DC_RELEASE, UINT64_MAX);
     }
     hm_dc_release(own);
@@ -68,7 +68,7 @@ void hm_dc_continue(struct hm_module_ctx *ctx)
     hm_ms now = hm_module_now(ctx);
     HM_LOCAL(hm_dc_draft, draft);
     struct hm_dc_record *own = hm_dc_load(ctx, &draft);
-    bool is_ours = dc->plan.token && has_own_plan(own) && own->change == dc->plan.votes.change;
+    bool is_ours = dc->plan.token && has_local_plan(own) && own->change == dc->plan.votes.change;
     if (draft.index != dc->seen) {
         dc->seen = draft.index;
         dc->compare_at = 0;
@@ -184,7 +184,7 @@ static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *
         return 0;
     }
     if (own->state == HM_DC_STANDALONE) { /* start a federation with one member */
-        hm_dc_add_own_addrs(ctx, &self);
+        hm_dc_add_local_addrs(ctx, &self);
         struct hm_id node = hm_module_node_id(ctx);
         own->name = self.name;
         own->list =

@@ -137,7 +137,7 @@ static void on_status(struct hm_module_ctx *ctx)
     HM_LOCAL(hm_dc_draft, draft);
     const struct hm_dc_record *own = hm_dc_load(ctx, &draft);
     char key[HM_NAME_MAX + 16];
-    hm_gips_own_status(ctx, &dc->gips);
+    hm_gips_local_status(ctx, &dc->gips);
     for (size_t i = 0; i < dc->near_count && own->list.federation; i++) {
         if (hm_dc_index_of(&own->list, &dc->near[i]) == own->list.sites_count) {
             snprintf(key, sizeof key, "failing dc %s", dc->near[i].text);

@@ -251,7 +251,7 @@ static struct choice choose_addresses(const struct pass *pass, const char *name,
 {
     HM_LOCAL(hm_buf, why);
     hm_ms now = hm_module_now(pass->ctx);
-    struct choice choice = {.own = hm_gip_own_addrs(pass->ctx, name, gip, false),
+    struct choice choice = {.own = hm_gip_local_addrs(pass->ctx, name, gip, false),
                             .is_removed = hm_name_is(&gip->service, HM_GIP_REMOVED)};
     choice.is_served = !choice.is_removed && hm_gip_check_zone(pass->ctx, name, &why);
     hm_ms *since = record_health(pass->gips, name, choice.own.is_healthy, now);
@@ -262,7 +262,7 @@ static struct choice choose_addresses(const struct pass *pass, const char *name,
     choice.is_last_resort =
         !choice.own.is_healthy && choice.other.count == 0 && keeps_unhealthy(pass->ctx, name);
     if (choice.is_last_resort) {
-        choice.own = hm_gip_own_addrs(pass->ctx, name, gip, true);
+        choice.own = hm_gip_local_addrs(pass->ctx, name, gip, true);
     }
     if (choice.is_last_resort && choice.is_served && choice.own.count == 0) {
         choice.other = first_unhealthy_offer(pass, name);

@@ -49,13 +49,13 @@ bool hm_dc_is_forged(const struct hm_dc_list *list)
                        &list->sites[hm_dc_index_of(list, &site->name)] != site) != NULL;
 }
 
-static bool has(const struct hm_dc_list *list, const struct hm_name *name)
+static bool list_contains(const struct hm_dc_list *list, const struct hm_name *name)
 {
     return hm_dc_index_of(list, name) < list->sites_count;
 }
 
 /* Compares two lists. Returns a positive value if `a` takes precedence. */
-static int compare(const struct hm_dc_list *a, const struct hm_dc_list *b)
+static int compare_lists(const struct hm_dc_list *a, const struct hm_dc_list *b)
 {
     return a->number != b->number ? (a->number > b->number ? 1 : -1)
                                   : strcmp(a->by.text, b->by.text);
@@ -63,7 +63,7 @@ static int compare(const struct hm_dc_list *a, const struct hm_dc_list *b)
 
 bool hm_dc_same_list(const struct hm_dc_list *a, const struct hm_dc_list *b)
 {
-    return a->federation == b->federation && compare(a, b) == 0;
+    return a->federation == b->federation && compare_lists(a, b) == 0;
 }
 
 void hm_dc_release(struct hm_dc_record *own)
@@ -103,7 +103,7 @@ static void adopt_list(struct hm_dc_record *own, const struct hm_dc_list *list,
     own->deadline_ms = 0;
     own->plan = (struct hm_dc_list){0};
     own->state = HM_DC_MEMBER;
-    if (!has(list, &own->name)) {
+    if (!list_contains(list, &own->name)) {
         hm_dc_finish_leaving(own, arena);
     }
 }
@@ -113,11 +113,11 @@ static void adopt_list(struct hm_dc_record *own, const struct hm_dc_list *list,
 static bool is_new(const struct hm_dc_record *own, const struct hm_dc_list *list)
 {
     if (own->state == HM_DC_INVITED) { /* it may have left unilaterally, with a higher number */
-        return compare(list, &own->plan) > 0;
+        return compare_lists(list, &own->plan) > 0;
     }
     const struct hm_dc_list *left =
         HM_FIND(own->left, own->left_count, one, one->federation == list->federation);
-    return !left || compare(list, left) > 0;
+    return !left || compare_lists(list, left) > 0;
 }
 
 /* Applies a list received from `from`. `name` is the sender's name for this cluster. */
@@ -127,7 +127,7 @@ static void apply_received_list(struct hm_dc_record *own, const struct hm_name *
 {
     /* Two DCs that removed each other as lost communicate only when one tries to add the other.
      * The rejection must not remove either of them. */
-    bool concerns = has(list, &own->name) || has(&own->list, from);
+    bool concerns = list_contains(list, &own->name) || list_contains(&own->list, from);
     bool awaits = own->state == HM_DC_STANDALONE ||
                   (own->state == HM_DC_INVITED && own->plan.federation == list->federation);
     if (hm_dc_is_forged(list)) {
@@ -135,10 +135,10 @@ static void apply_received_list(struct hm_dc_record *own, const struct hm_name *
     }
     if (list->federation && own->list.federation == list->federation) {
         bool is_too_far = list->number > own->list.number + FORGED_STEP;
-        if (concerns && !is_too_far && compare(list, &own->list) > 0) {
+        if (concerns && !is_too_far && compare_lists(list, &own->list) > 0) {
             adopt_list(own, list, arena);
         }
-    } else if (awaits && has(list, name) && is_new(own, list)) {
+    } else if (awaits && list_contains(list, name) && is_new(own, list)) {
         own->name = *name;
         adopt_list(own, list, arena);
     }
@@ -171,10 +171,10 @@ static bool is_requester(const struct hm_dc_record *own, const struct hm_dc_requ
            own->plan.federation == request->list.federation;
 }
 
-static enum hm_status promise(struct hm_dc_record *own, const struct hm_dc_request *request,
-                              struct hm_buf *why)
+static enum hm_status make_promise(struct hm_dc_record *own, const struct hm_dc_request *request,
+                                   struct hm_buf *why)
 {
-    bool is_member = has(&request->list, &request->to);
+    bool is_member = list_contains(&request->list, &request->to);
     /* A later plan of the same DC replaces the one before. */
     bool is_same = is_requester(own, request) && request->change >= own->change;
     if (!hm_name_is_label(&request->from)) { /* an anonymous promise could never be released */
@@ -182,7 +182,7 @@ static enum hm_status promise(struct hm_dc_record *own, const struct hm_dc_reque
     } else if (hm_name_equal(&own->name, &request->from) &&
                own->list.federation == request->list.federation) {
         hm_buf_printf(why, "%s is this cluster itself", request->to.text);
-    } else if (!is_member && has(&own->list, &request->from) &&
+    } else if (!is_member && list_contains(&own->list, &request->from) &&
                own->list.federation != request->list.federation) {
         hm_buf_printf(why,
                       "%s still lists %s as a member: in that data center, run `hivemind dc remove "
@@ -219,7 +219,7 @@ enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_reques
                              struct hm_arena *arena, struct hm_buf *why)
 {
     if (request->what == HM_DC_PROMISE) {
-        return promise(own, request, why);
+        return make_promise(own, request, why);
     }
     if (request->what == HM_DC_RELEASE && is_requester(own, request) &&
         request->change == own->change) {
@@ -250,7 +250,7 @@ static enum hm_status check_change(const struct hm_dc_record *own,
         return HM_DENIED;
     }
     for (size_t i = 0; i < change->gone_count; i++) {
-        if (!has(list, &change->gone[i])) {
+        if (!list_contains(list, &change->gone[i])) {
             hm_buf_printf(why, "%s is not a member of %s", change->gone[i].text,
                           list->federation ? "this federation"
                                            : "a federation: no federation exists");
@@ -262,7 +262,7 @@ static enum hm_status check_change(const struct hm_dc_record *own,
             return HM_DENIED;
         }
     }
-    if (change->add && has(list, &change->add->name)) {
+    if (change->add && list_contains(list, &change->add->name)) {
         hm_buf_printf(why,
                       "%s is already a member of this federation; if it has left, run `hivemind dc "
                       "remove %s --lost` first",
@@ -324,14 +324,14 @@ const struct hm_dc_site *hm_dc_approver(const struct hm_dc_record *own, uint32_t
     if (index == list->sites_count) {
         const struct hm_dc_site *last =
             plan->sites_count ? &plan->sites[plan->sites_count - 1] : NULL;
-        return last && !has(list, &last->name) ? last : NULL;
+        return last && !list_contains(list, &last->name) ? last : NULL;
     }
     if (index > list->sites_count) {
         return NULL;
     }
     const struct hm_dc_site *site = &list->sites[index];
     bool must_approve =
-        !hm_name_equal(&site->name, &own->name) && (!is_lost || has(plan, &site->name));
+        !hm_name_equal(&site->name, &own->name) && (!is_lost || list_contains(plan, &site->name));
     return must_approve ? site : NULL;
 }
 
@@ -345,7 +345,7 @@ void hm_dc_vote(struct hm_dc_votes *votes, uint64_t change, uint32_t index)
 void hm_dc_decide(struct hm_dc_record *own, struct hm_arena *arena)
 {
     struct hm_dc_list plan = own->plan;
-    bool stays = has(&plan, &own->name) || plan.sites_count == 0;
+    bool stays = list_contains(&plan, &own->name) || plan.sites_count == 0;
     adopt_list(own, &plan, arena);
     if (!stays) { /* until another DC has the new list */
         own->list = plan;

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-void hm_gips_own_status(struct hm_module_ctx *ctx, const struct hm_gips *gips)
+void hm_gips_local_status(struct hm_module_ctx *ctx, const struct hm_gips *gips)
 {
     char name[HM_GIP_NAME_MAX + 1];
     char key[HM_GIP_NAME_MAX + 16];
@@ -97,14 +97,14 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
                       HM_TEXT(wrong), HM_GIP_ADDRS_MAX);
     } else if (hm_gip_zone(ctx, name, word) && !hm_name_is(&gip.service, word) &&
                hm_name_set(&zone_service.service, word, strlen(word)) &&
-               hm_gip_own_addrs(ctx, "", &zone_service, false).is_healthy) {
+               hm_gip_local_addrs(ctx, "", &zone_service, false).is_healthy) {
         hm_buf_printf(why, "%s is already the DNS name of service %s", name, word);
     } else if (hm_gip_check_zone(ctx, name, why) && !hm_gip_record(ctx, HM_GIP_SCOPE, name).size &&
                hm_role_next_record(ctx, HM_GIP_SCOPE, &(size_t){HM_DC_GIPS_MAX - 1})) {
         hm_buf_printf(why, "limit reached: there are already %u GIPs", HM_DC_GIPS_MAX);
     } else if (!why->size) {
         hm_buf_printf(why, "%s is a GIP", name);
-        if (!hm_gip_own_addrs(ctx, name, &gip, false).is_healthy) {
+        if (!hm_gip_local_addrs(ctx, name, &gip, false).is_healthy) {
             hm_buf_printf(why,
                           "; warning: service %s has no healthy instance in this data center yet%s",
                           gip.service.text,

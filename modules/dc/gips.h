@@ -52,8 +52,8 @@ uint64_t hm_gip_put_record(struct hm_module_ctx *ctx, const char *scope, const c
 bool hm_gip_next(const struct hm_module_ctx *ctx, size_t *index, char name[HM_GIP_NAME_MAX + 1],
                  struct hm_gip *gip);
 /* Returns this DC's addresses and health for a GIP. A virtual host uses the nginx addresses. */
-struct hm_gip_addrs hm_gip_own_addrs(const struct hm_module_ctx *ctx, const char *name,
-                                     const struct hm_gip *gip, bool has_all);
+struct hm_gip_addrs hm_gip_local_addrs(const struct hm_module_ctx *ctx, const char *name,
+                                       const struct hm_gip *gip, bool has_all);
 
 /* This DC's offers under construction. Free the builder with hm_offer_builder_fini. */
 struct hm_offer_builder {

@@ -187,8 +187,8 @@ static bool find_nginx(const struct hm_module_ctx *ctx, const char *site,
     return is_there;
 }
 
-struct hm_gip_addrs hm_gip_own_addrs(const struct hm_module_ctx *ctx, const char *name,
-                                     const struct hm_gip *gip, bool has_all)
+struct hm_gip_addrs hm_gip_local_addrs(const struct hm_module_ctx *ctx, const char *name,
+                                       const struct hm_gip *gip, bool has_all)
 {
     struct hm_gip_addrs addrs = {.has_all = has_all};
     struct hm_gip_addrs nginx = {.count = 0};

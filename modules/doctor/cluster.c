@@ -31,7 +31,8 @@ static bool is_member(struct hm_doctor *doctor)
 /* Appends the command that moves the data directory away, because it has the identity for the
  * old name. The announced services are preserved, unless the directory was cloned from another
  * machine. */
-static void put_aside(struct hm_doctor *doctor, const char *name, bool is_copy, struct hm_buf *out)
+static void append_quarantine_command(struct hm_doctor *doctor, const char *name, bool is_copy,
+                                      struct hm_buf *out)
 {
     const char *data = (const char *)doctor->place.data.data;
     const char *slash = strrchr(data, '/');
@@ -68,7 +69,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
     } else {
         hm_doctor_fix(doctor, "echo 'name: %s' >> %s", name, doctor->file);
     }
-    put_aside(doctor, name, is_copy, &aside);
+    append_quarantine_command(doctor, name, is_copy, &aside);
     hm_doctor_fix_restart_with(doctor, hm_buf_text(&aside));
 }
 
@@ -76,7 +77,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
 static void report_unanswered(struct hm_doctor *doctor)
 {
     static const char *const results[] = {
-        [HM_CONNECTION_TAKEN] = "accepts connections",
+        [HM_CONNECTION_ACCEPTED] = "accepts connections",
         [HM_CONNECTION_GREETED] = "responds",
         [HM_CONNECTION_OTHER_KEY] = "has a different cluster key",
         [HM_CONNECTION_REFUSED] = "refuses connections",
@@ -251,7 +252,7 @@ static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         HM_FIND(doctor->control.nodes, doctor->control.nodes_count, node,
                 node->known && hm_addr_equal(&node->addr, &neighbour->addr));
     bool is_reached = neighbour->dial < HM_CONNECTION_REFUSED;
-    bool hangs = neighbour->dial == HM_CONNECTION_TAKEN && doctor->has_key;
+    bool hangs = neighbour->dial == HM_CONNECTION_ACCEPTED && doctor->has_key;
     /* A member with the same key would have responded to the path test. */
     bool is_outside = (seen ? seen->heard : !quorum) && neighbour->dial == HM_CONNECTION_GREETED &&
                       doctor->paths.paths_count && !has_inbound_result(neighbour);
@@ -308,7 +309,7 @@ static void report_excluded(struct hm_doctor *doctor)
          list += size + (list[size] == ',')) {
         struct hm_addr addr;
         if (hm_addr_parse(text, 0, &addr) &&
-            hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_TAKEN) {
+            hm_connection_probe_run(&addr, NULL) == HM_CONNECTION_ACCEPTED) {
             hm_doctor_problem(
                 doctor,
                 "%s (%s) is still running, but the control plane was recovered without "
@@ -363,9 +364,9 @@ void hm_check_fenced(struct hm_doctor *doctor)
 
 void hm_check_rivals(struct hm_doctor *doctor)
 {
-    const char *rival = hm_doctor_status_field(doctor, "conflicting_cluster");
-    if (rival) {
-        hm_doctor_problem(doctor, "%s", rival);
+    const char *conflicting_cluster = hm_doctor_status_field(doctor, "conflicting_cluster");
+    if (conflicting_cluster) {
+        hm_doctor_problem(doctor, "%s", conflicting_cluster);
         hm_doctor_fix(doctor, "# if you do not run a second cluster, do not move any data; see "
                               "`hivemind help compromised-control-node`");
         hm_doctor_fix(

@@ -153,7 +153,7 @@ static void check_key_content(struct hm_doctor *doctor, const char *path)
 }
 
 /* Checks that the node's user owns the file, and that other users cannot access it. */
-static bool is_kept_secret(struct hm_doctor *doctor, const char *path, const struct stat *about)
+static bool is_private_file(struct hm_doctor *doctor, const char *path, const struct stat *about)
 {
     bool foreign = doctor->uid_known && about->st_uid != doctor->uid && doctor->uid != 0;
     bool open = about->st_mode & 0077;
@@ -180,7 +180,7 @@ void hm_check_key_file(struct hm_doctor *doctor)
     size_t count = hm_settings_list_secrets(&doctor->settings, paths);
     for (size_t i = 1; i < count; i++) { /* the secrets of roles */
         if (stat(paths[i], &about) == 0) {
-            (void)is_kept_secret(doctor, paths[i], &about);
+            (void)is_private_file(doctor, paths[i], &about);
         }
     }
     const char *path = paths[0];
@@ -194,7 +194,7 @@ void hm_check_key_file(struct hm_doctor *doctor)
         report_missing_key(doctor, path, what);
         return;
     }
-    if (is_kept_secret(doctor, path, &about)) {
+    if (is_private_file(doctor, path, &about)) {
         check_key_content(doctor, path);
     }
 }

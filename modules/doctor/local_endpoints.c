@@ -141,7 +141,7 @@ static enum meaning find_meaning(const char *host)
 
 /* True for this machine's own name. Debian writes `127.0.1.1 HOSTNAME` to /etc/hosts, which nodes
  * expect. */
-static bool is_own_name(const char *host)
+static bool is_local_name(const char *host)
 {
     char own[256] = "";
     gethostname(own, sizeof own - 1);
@@ -196,7 +196,7 @@ void hm_check_join_names(struct hm_doctor *doctor)
             hm_doctor_fix(doctor,
                           "${EDITOR:-vi} +%u %s  # correct the name, or add it to /etc/hosts",
                           at->origin.line, at->origin.file);
-        } else if (meaning == MEANS_LOOPBACK && !is_own_name(host)) {
+        } else if (meaning == MEANS_LOOPBACK && !is_local_name(host)) {
             hm_doctor_problem(
                 doctor,
                 "%s, which is listed under `join` in %s, resolves to a loopback address "

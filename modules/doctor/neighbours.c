@@ -87,8 +87,8 @@ static enum hm_way way_of(bool open, bool would_show)
 static void evaluate_path(const struct hm_doctor *doctor, const struct hm_path *path,
                           struct hm_neighbour *to, bool is_deaf)
 {
-    bool is_greeted =
-        to->dial == HM_CONNECTION_GREETED || (to->dial == HM_CONNECTION_TAKEN && !doctor->has_key);
+    bool is_greeted = to->dial == HM_CONNECTION_GREETED ||
+                      (to->dial == HM_CONNECTION_ACCEPTED && !doctor->has_key);
     bool lives = path->back || (is_deaf && is_greeted);
     bool refused = to->dial >= HM_CONNECTION_REFUSED;
     to->there[HM_PACKETS_UDP] = way_of(path->there & HM_PATH_DATAGRAM, path->back);
@@ -109,7 +109,7 @@ static void read_key(struct hm_doctor *doctor)
     const char *path =
         doctor->has_settings ? hm_conf_text(doctor->settings.root, "key_file") : NULL;
     doctor->has_key =
-        path && access(path, R_OK) == 0 && hm_keyfile_read(path, &doctor->key, &error) == HM_OK;
+        path && access(path, R_OK) == 0 && hm_key_file_read(path, &doctor->key, &error) == HM_OK;
 }
 
 void hm_doctor_try_neighbours(struct hm_doctor *doctor)

@@ -244,8 +244,8 @@ static void find_user(struct hm_doctor *doctor)
 
 const char *hm_doctor_status_field(struct hm_doctor *doctor, const char *key)
 {
-    const struct hm_pair *field =
-        HM_FIND(doctor->status.facts, doctor->status.facts_count, one, hm_text_is(one->key, key));
+    const struct hm_pair *field = HM_FIND(doctor->status.details, doctor->status.details_count, one,
+                                          hm_text_is(one->key, key));
     return field ? hm_arena_text(&doctor->arena, (const char *)field->value.data, field->value.size)
                  : NULL;
 }
@@ -287,12 +287,13 @@ struct hm_addr hm_doctor_address(struct hm_doctor *doctor)
     return addr;
 }
 
-bool hm_doctor_query(struct hm_doctor *doctor, const struct hm_message *question,
+bool hm_doctor_query(struct hm_doctor *doctor, const struct hm_message *request,
                      enum hm_message_kind want, struct hm_message *reply)
 {
     hm_ms wait = (hm_ms)doctor->options->timeout_ms + 1500;
     for (int tries = 0; tries < BUSY_TRIES && doctor->answers; tries++) {
-        if (hm_control_ask(&doctor->client, question, wait, want, &doctor->arena, reply) == HM_OK) {
+        if (hm_control_request(&doctor->client, request, wait, want, &doctor->arena, reply) ==
+            HM_OK) {
             return true;
         }
         doctor->answers = reply->kind != HM_MSG_NONE;
@@ -354,7 +355,7 @@ json_t *hm_doctor_query_role(struct hm_doctor *doctor, const char *role, uint32_
     struct hm_message reply;
     uint32_t wait_ms = hm_doctor_role_timeout_ms(doctor);
     struct hm_message query =
-        HM_MSG(role_ask, .role = hm_name_of(role), .number = number, .timeout_ms = wait_ms);
+        HM_MSG(role_call, .role = hm_name_of(role), .number = number, .timeout_ms = wait_ms);
     json_t *list =
         doctor->answers && hm_doctor_query(doctor, &query, HM_MSG_answer, &reply)
             ? json_loadb((const char *)reply.answer.data.data, reply.answer.data.size, 0, NULL)
@@ -393,7 +394,7 @@ bool hm_doctor_inspect(struct hm_doctor *doctor, const char *file)
     if (!choose_node(doctor, file)) {
         return false;
     }
-    doctor->loader.own_only = true;
+    doctor->loader.ignores_configured_paths = true;
     if (*doctor->file) {
         doctor->has_settings = hm_settings_read(doctor->file, &doctor->loader, &doctor->settings,
                                                 &doctor->errors) == HM_OK;

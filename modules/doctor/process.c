@@ -19,7 +19,7 @@
 
 /* Appends the last log line of the unit, which says why the node ended. Appends nothing if this
  * user cannot read the journal. */
-static void append_last_words(const struct hm_doctor *doctor, struct hm_buf *out)
+static void append_last_log_line(const struct hm_doctor *doctor, struct hm_buf *out)
 {
     const char *const journal[] = {"journalctl", "-u", doctor->unit,     "-n", "1", "-o", "cat",
                                    "--no-pager", "-q", "_COMM=hivemind", NULL};
@@ -72,7 +72,7 @@ void hm_check_running(struct hm_doctor *doctor)
     } else if (!doctor->pid && *doctor->unit) {
         /* An inactive unit was stopped deliberately, so its last log line explains nothing. */
         if (strcmp(doctor->unit_state, "inactive") != 0) {
-            append_last_words(doctor, &why);
+            append_last_log_line(doctor, &why);
         }
         hm_doctor_problem(doctor, "the node is not running: the state of %s is %s%s", doctor->unit,
                           *doctor->unit_state ? doctor->unit_state : "inactive", hm_buf_text(&why));
@@ -86,7 +86,7 @@ void hm_check_running(struct hm_doctor *doctor)
             *doctor->refused
                 ? doctor->refused
                 : "its configuration is unreadable, so the path of its control socket is unknown");
-    } else if (!doctor->answers && !doctor->status.facts_count) {
+    } else if (!doctor->answers && !doctor->status.details_count) {
         hm_doctor_problem(doctor,
                           "the node (pid %d) is unresponsive, or its control socket was removed",
                           doctor->pid);

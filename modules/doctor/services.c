@@ -45,7 +45,7 @@ static bool is_wrong_address(const struct hm_addr *addr)
     size_t count =
         hm_route_is_own(addr) ? 0 : hm_port_owners(addr->port, owners, HM_PORT_OWNERS_MAX);
     return HM_FIND(owners, count, one, one->tcp) &&
-           hm_connection_probe_run(addr, NULL) != HM_CONNECTION_TAKEN;
+           hm_connection_probe_run(addr, NULL) != HM_CONNECTION_ACCEPTED;
 }
 
 /* Notes the configuration line with the address. It is only a note, because a router may forward
@@ -140,7 +140,7 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
 }
 
 /* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
-static void check_own_instances(struct hm_doctor *doctor, const char *host, json_t *faulty)
+static void check_local_instances(struct hm_doctor *doctor, const char *host, json_t *faulty)
 {
     bool has_noted = false;
     for (uint32_t i = 0; host && i < doctor->services.instances_count; i++) {
@@ -243,7 +243,7 @@ void hm_check_services(struct hm_doctor *doctor)
     try_sites(doctor);
     try_instances(doctor);
     await_first_checks(doctor, host ? host : "");
-    check_own_instances(doctor, host, faulty);
+    check_local_instances(doctor, host, faulty);
     if (host && doctor->answers) {
         report_cluster_problems(doctor, host, faulty);
     }

@@ -26,9 +26,9 @@ refuse(struct hm_host *host, const struct hm_host_request *request, enum hm_stat
 
 /* Publishes a change, and replies once the cluster has applied it. `addr` is the address of the
  * changed instance, or none if there are several. */
-static enum hm_status report(struct hm_host *host, const struct hm_host_request *request,
-                             const struct hm_name *service, const struct hm_addr *addr,
-                             uint32_t timeout_ms)
+static enum hm_status publish_change(struct hm_host *host, const struct hm_host_request *request,
+                                     const struct hm_name *service, const struct hm_addr *addr,
+                                     uint32_t timeout_ms)
 {
     uint64_t version = hm_host_publish(host);
     hm_host_wake(host);
@@ -39,12 +39,12 @@ static enum hm_status report(struct hm_host *host, const struct hm_host_request 
 
 /* Returns true if a configured service already satisfies the announcement. Nothing then changes,
  * except that rejected virtual hosts are claimed again. */
-static bool is_declared(const struct hm_service *declared, const struct hm_announce *asked)
+static bool is_declared(const struct hm_service *declared, const struct hm_announce *requested)
 {
-    if (asked->weight || asked->tags_count || asked->ttl_s) {
+    if (requested->weight || requested->tags_count || requested->ttl_s) {
         return false;
     }
-    return !HM_FIND(asked->vhosts, asked->vhosts_count, vhost,
+    return !HM_FIND(requested->vhosts, requested->vhosts_count, vhost,
                     !hm_host_service_has_vhost(declared, vhost->name));
 }
 
@@ -123,31 +123,31 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     return own;
 }
 
-static enum hm_status announce(struct hm_host *host, const struct hm_host_request *request,
-                               const struct hm_announce *asked)
+static enum hm_status handle_announce(struct hm_host *host, const struct hm_host_request *request,
+                                      const struct hm_announce *requested)
 {
     const struct hm_service service = {
-        .name = asked->service,
-        .port = asked->port,
-        .weight = asked->weight ? asked->weight : HM_HOST_WEIGHT_DEFAULT,
-        .tags = asked->tags,
-        .tags_count = asked->tags_count,
-        .vhosts = asked->vhosts,
-        .vhosts_count = asked->vhosts_count,
+        .name = requested->service,
+        .port = requested->port,
+        .weight = requested->weight ? requested->weight : HM_HOST_WEIGHT_DEFAULT,
+        .tags = requested->tags,
+        .tags_count = requested->tags_count,
+        .vhosts = requested->vhosts,
+        .vhosts_count = requested->vhosts_count,
     };
     HM_LOCAL(hm_buf, why);
     enum hm_status status;
     const struct hm_host_service *before =
         hm_host_services_find(&host->settings.services, &service);
-    if (!before || !before->place || !is_declared(&before->service, asked)) {
+    if (!before || !before->place || !is_declared(&before->service, requested)) {
         struct hm_host_service *own =
             hm_host_announce(host, &service, request->is_owners, &status, &why);
         if (!own) {
             return refuse(host, request, status, "%s", hm_buf_text(&why));
         }
-        if (asked->ttl_s) {
-            own->ttl_s = asked->ttl_s;
-            own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)asked->ttl_s;
+        if (requested->ttl_s) {
+            own->ttl_s = requested->ttl_s;
+            own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)requested->ttl_s;
         }
         hm_buf_clear(&host->announced); /* force a write, even after a failure */
         hm_host_keep(host);
@@ -155,28 +155,28 @@ static enum hm_status announce(struct hm_host *host, const struct hm_host_reques
                        hm_module_now(host->ctx)); /* publish the first result immediately */
     }
     struct hm_addr addr = hm_host_addr(host, &service);
-    return report(host, request, &service.name, &addr, asked->timeout_ms);
+    return publish_change(host, request, &service.name, &addr, requested->timeout_ms);
 }
 
 static bool is_meant(const struct hm_host *host, const struct hm_host_service *own,
-                     const struct hm_change_instance *asked)
+                     const struct hm_change_instance *requested)
 {
     struct hm_addr addr = hm_host_addr(host, &own->service);
-    return (asked->service.size == 0 ||
-            hm_name_equal_nocase(&own->service.name, &asked->service)) &&
-           (asked->port == 0 || own->service.port == asked->port) &&
-           (hm_addr_is_none(&asked->address) || hm_addr_same_ip(&asked->address, &addr));
+    return (requested->service.size == 0 ||
+            hm_name_equal_nocase(&own->service.name, &requested->service)) &&
+           (requested->port == 0 || own->service.port == requested->port) &&
+           (hm_addr_is_none(&requested->address) || hm_addr_same_ip(&requested->address, &addr));
 }
 
 /* Returns the last service that matches the request, or NULL. With `waits`, only services that
  * are waiting for a check match. */
-static const struct hm_host_service *find_meant(const struct hm_host *host,
-                                                const struct hm_change_instance *asked, bool waits)
+static const struct hm_host_service *
+find_meant(const struct hm_host *host, const struct hm_change_instance *requested, bool waits)
 {
     const struct hm_host_service *found = NULL;
     for (size_t i = 0; i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
-        bool is_it = is_meant(host, own, asked) && (!waits || hm_check_waits(own->check));
+        bool is_it = is_meant(host, own, requested) && (!waits || hm_check_waits(own->check));
         found = is_it ? own : found;
     }
     return found;
@@ -184,18 +184,18 @@ static const struct hm_host_service *find_meant(const struct hm_host *host,
 
 /* Refuses the name of an unknown service and suggests similar ones. */
 static enum hm_status refuse_unknown(struct hm_host *host, const struct hm_host_request *request,
-                                     const struct hm_change_instance *asked)
+                                     const struct hm_change_instance *requested)
 {
     HM_LOCAL(hm_buf, all);
     char port[16] = "";
-    if (asked->port) {
-        snprintf(port, sizeof port, " on port %u", asked->port);
+    if (requested->port) {
+        snprintf(port, sizeof port, " on port %u", requested->port);
     }
     for (size_t i = 0; i < host->settings.services.count && all.size < 250; i++) {
         hm_host_service_list(host->settings.services.items[i], &all);
     }
     return refuse(host, request, HM_NOT_FOUND, "service '%s'%s is not registered on this host%s%s",
-                  asked->service.text, port,
+                  requested->service.text, port,
                   all.size ? "; registered services: " : ", which has no services",
                   hm_buf_text(&all));
 }
@@ -203,18 +203,18 @@ static enum hm_status refuse_unknown(struct hm_host *host, const struct hm_host_
 /* Re-announces a service with new tags. */
 static enum hm_status set_tags(struct hm_host *host, const struct hm_host_request *request,
                                const struct hm_host_service *own,
-                               const struct hm_change_instance *asked)
+                               const struct hm_change_instance *requested)
 {
-    return announce(host, request,
-                    &(struct hm_announce){.service = own->service.name,
-                                          .port = own->service.port,
-                                          .weight = own->service.weight,
-                                          .tags = asked->tags,
-                                          .tags_count = asked->tags_count,
-                                          .vhosts = own->service.vhosts,
-                                          .vhosts_count = own->service.vhosts_count,
-                                          .ttl_s = own->ttl_s,
-                                          .timeout_ms = asked->timeout_ms});
+    return handle_announce(host, request,
+                           &(struct hm_announce){.service = own->service.name,
+                                                 .port = own->service.port,
+                                                 .weight = own->service.weight,
+                                                 .tags = requested->tags,
+                                                 .tags_count = requested->tags_count,
+                                                 .vhosts = own->service.vhosts,
+                                                 .vhosts_count = own->service.vhosts_count,
+                                                 .ttl_s = own->ttl_s,
+                                                 .timeout_ms = requested->timeout_ms});
 }
 
 /* Returns true if commands must not change the service. A container's service may be changed if
@@ -227,15 +227,15 @@ static bool is_fixed(const struct hm_host_service *own)
             !hm_check_is_closed(own->check) && hm_check_health(own->check) != HM_HEALTH_UNKNOWN);
 }
 
-static enum hm_status withdraw(struct hm_host *host, const struct hm_host_request *request,
-                               const struct hm_change_instance *asked)
+static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host_request *request,
+                                      const struct hm_change_instance *requested)
 {
     struct hm_host_services *services = &host->settings.services;
     const struct hm_host_service *declared = NULL;
     size_t announced = 0;
     for (size_t i = 0; i < services->count; i++) {
         const struct hm_host_service *own = services->items[i];
-        if (is_meant(host, own, asked)) {
+        if (is_meant(host, own, requested)) {
             announced += !is_fixed(own);
             declared = is_fixed(own) && !declared ? own : declared;
         }
@@ -249,7 +249,7 @@ static enum hm_status withdraw(struct hm_host *host, const struct hm_host_reques
     struct hm_addr addr = {0};
     for (size_t i = services->count; i > 0; i--) {
         struct hm_host_service *own = services->items[i - 1];
-        if (!is_fixed(own) && is_meant(host, own, asked)) {
+        if (!is_fixed(own) && is_meant(host, own, requested)) {
             kept = kept || own->expires == HM_NEVER;
             addr = announced == 1 ? hm_host_addr(host, &own->service) : addr; /* the only one */
             hm_host_set_drained(host, own, host->drain_all);
@@ -260,7 +260,7 @@ static enum hm_status withdraw(struct hm_host *host, const struct hm_host_reques
     if (kept) {
         hm_host_keep(host);
     }
-    return report(host, request, &asked->service, &addr, asked->timeout_ms);
+    return publish_change(host, request, &requested->service, &addr, requested->timeout_ms);
 }
 
 /* ---- drain ---- */
@@ -268,16 +268,16 @@ static enum hm_status withdraw(struct hm_host *host, const struct hm_host_reques
 /* Lets an undrain wait for new checks, because an application that was stopped while it was drained
  * may not be up yet. */
 static enum hm_status wait_for_checks(struct hm_host *host, const struct hm_host_request *request,
-                                      const struct hm_change_instance *asked)
+                                      const struct hm_change_instance *requested)
 {
-    hm_ms timeout = hm_min(asked->timeout_ms, UNDRAIN_MS_MAX);
+    hm_ms timeout = hm_min(requested->timeout_ms, UNDRAIN_MS_MAX);
     if (host->undrain_count == UNDRAINS_MAX) {
         return refuse(host, request, HM_FULL,
                       "%u undrain commands are already waiting for health checks; try again later",
                       UNDRAINS_MAX);
     }
     HM_APPEND(host->undrains, host->undrain_count) =
-        (struct hm_undrain){request->token, *asked, hm_module_now(host->ctx) + timeout};
+        (struct hm_undrain){request->token, *requested, hm_module_now(host->ctx) + timeout};
     hm_host_publish(host);
     hm_host_wake(host);
     return HM_OK;
@@ -288,7 +288,7 @@ void hm_host_tick_undrains(struct hm_host *host)
     hm_ms now = hm_module_now(host->ctx);
     for (size_t i = host->undrain_count; i-- > 0;) {
         struct hm_undrain wait = host->undrains[i];
-        const struct hm_host_service *waiting = find_meant(host, &wait.asked, true);
+        const struct hm_host_service *waiting = find_meant(host, &wait.requested, true);
         struct hm_message message = HM_MSG(drain);
         struct hm_host_request request = {.message = &message, .token = wait.token};
         if (waiting && now < wait.until) {
@@ -301,7 +301,8 @@ void hm_host_tick_undrains(struct hm_host *host)
                    "service %s on port %u receives no traffic until its health check passes%s%s",
                    waiting->service.name.text, waiting->service.port, *why ? ": " : "", why);
         } else {
-            report(host, &request, &wait.asked.service, &(struct hm_addr){0}, REPORT_MS);
+            publish_change(host, &request, &wait.requested.service, &(struct hm_addr){0},
+                           REPORT_MS);
         }
     }
 }
@@ -320,33 +321,33 @@ static void set_draining(struct hm_host_service *own, bool draining)
     own->service.draining = draining;
 }
 
-static enum hm_status drain(struct hm_host *host, const struct hm_host_request *request,
-                            const struct hm_change_instance *asked)
+static enum hm_status handle_drain(struct hm_host *host, const struct hm_host_request *request,
+                                   const struct hm_change_instance *requested)
 {
     const struct hm_host_services *services = &host->settings.services;
-    const bool draining = asked->what == HM_DRAIN;
+    const bool draining = requested->what == HM_DRAIN;
     struct hm_addr addr = {0}; /* of the only one */
     size_t matching = 0;
     for (size_t i = 0; i < services->count; i++) {
         struct hm_host_service *own = services->items[i];
-        if (is_meant(host, own, asked)) {
+        if (is_meant(host, own, requested)) {
             set_draining(own, draining);
             addr = matching++ ? (struct hm_addr){0} : hm_host_addr(host, &own->service);
-            if (asked->service.size) {
+            if (requested->service.size) {
                 hm_host_set_drained(host, own, draining);
             }
         }
     }
-    if (asked->service.size == 0) {
+    if (requested->service.size == 0) {
         /* An autoscaler's drain (no token) is not persisted, because it may restart the machine
          * later. */
         hm_host_drain_all(host, draining, request->token);
         addr = (struct hm_addr){0};
     }
-    if (find_meant(host, asked, true)) {
-        return wait_for_checks(host, request, asked);
+    if (find_meant(host, requested, true)) {
+        return wait_for_checks(host, request, requested);
     }
-    return report(host, request, &asked->service, &addr, asked->timeout_ms);
+    return publish_change(host, request, &requested->service, &addr, requested->timeout_ms);
 }
 
 /* ---- checks ---- */
@@ -355,34 +356,35 @@ static enum hm_status drain(struct hm_host *host, const struct hm_host_request *
 
 /* Applies a TTL check update. Most updates are heartbeats that change nothing, and get an
  * immediate reply. */
-static enum hm_status take_check(struct hm_host *host, const struct hm_host_request *request,
-                                 const struct hm_host_service *own,
-                                 const struct hm_change_instance *told)
+static enum hm_status handle_check_update(struct hm_host *host,
+                                          const struct hm_host_request *request,
+                                          const struct hm_host_service *own,
+                                          const struct hm_change_instance *reported)
 {
     char id[HM_TAG_BYTES_MAX + 1];
     char why[256];
-    snprintf(id, sizeof id, "%.*s", HM_TEXT(told->id));
-    snprintf(why, sizeof why, "%.*s", HM_TEXT(told->why));
+    snprintf(id, sizeof id, "%.*s", HM_TEXT(reported->id));
+    snprintf(why, sizeof why, "%.*s", HM_TEXT(reported->why));
     struct hm_check *check = own->check;
     enum hm_health before = check ? hm_check_health(check) : HM_HEALTH_UNKNOWN;
-    bool passes = told->what == HM_PASSES;
+    bool passes = reported->what == HM_PASSES;
     if (!hm_check_report(check, id, passes ? HM_HEALTH_PASSING : HM_HEALTH_FAILING, why)) {
         return refuse(
             host, request, HM_NOT_FOUND,
             "service '%s' on port %u has no TTL check '%s'; register the service with such a check",
-            told->service.text, told->port, id);
+            reported->service.text, reported->port, id);
     }
     if (hm_check_health(check) != before) {
         hm_host_keep_passed(host);
         struct hm_addr addr = hm_host_addr(host, &own->service);
-        return report(host, request, &told->service, &addr, told->timeout_ms);
+        return publish_change(host, request, &reported->service, &addr, reported->timeout_ms);
     }
     hm_host_wake(host);
     hm_module_reply(host->ctx, request->token, &(struct hm_reply){.status = HM_OK});
     return HM_OK;
 }
 
-static enum hm_status tell_checks(struct hm_host *host, const struct hm_host_request *request)
+static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_host_request *request)
 {
     const struct hm_change_instance meant = {.service = request->message->checks_query.service};
     struct hm_check_state states[STATES_MAX];
@@ -405,17 +407,17 @@ static enum hm_status tell_checks(struct hm_host *host, const struct hm_host_req
 }
 
 static enum hm_status change_instance(struct hm_host *host, const struct hm_host_request *request,
-                                      const struct hm_change_instance *asked)
+                                      const struct hm_change_instance *requested)
 {
-    const struct hm_host_service *own = find_meant(host, asked, false);
-    bool is_all = asked->what <= HM_DRAIN && hm_addr_is_none(&asked->address);
-    if (asked->service.size ? !own : !is_all) {
-        return refuse_unknown(host, request, asked);
+    const struct hm_host_service *own = find_meant(host, requested, false);
+    bool is_all = requested->what <= HM_DRAIN && hm_addr_is_none(&requested->address);
+    if (requested->service.size ? !own : !is_all) {
+        return refuse_unknown(host, request, requested);
     }
-    return asked->what >= HM_PASSES     ? take_check(host, request, own, asked)
-           : asked->what == HM_SET_TAGS ? set_tags(host, request, own, asked)
-           : asked->what == HM_WITHDRAW ? withdraw(host, request, asked)
-                                        : drain(host, request, asked);
+    return requested->what >= HM_PASSES     ? handle_check_update(host, request, own, requested)
+           : requested->what == HM_SET_TAGS ? set_tags(host, request, own, requested)
+           : requested->what == HM_WITHDRAW ? handle_withdraw(host, request, requested)
+                                            : handle_drain(host, request, requested);
 }
 
 enum hm_status hm_host_do(struct hm_host *host, const struct hm_host_request *request)
@@ -424,7 +426,7 @@ enum hm_status hm_host_do(struct hm_host *host, const struct hm_host_request *re
     const struct hm_drain *drained = &request->message->drain;
     switch ((int)request->message->kind) {
     case HM_MSG_announce:
-        return announce(host, request, &request->message->announce);
+        return handle_announce(host, request, &request->message->announce);
     case HM_MSG_host_extension_request:
         hm_host_extension_handle(host, request);
         return HM_OK;
@@ -442,7 +444,7 @@ enum hm_status hm_host_do(struct hm_host *host, const struct hm_host_request *re
     case HM_MSG_change_instance:
         return change_instance(host, request, &request->message->change_instance);
     case HM_MSG_checks_query:
-        return tell_checks(host, request);
+        return reply_with_checks(host, request);
     default:
         return HM_NOT_FOUND;
     }

@@ -9,8 +9,8 @@
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 
-#define KEPT           "announcements"
-#define KEPT_TEMPORARY "temporary"
+#define KEPT            "announcements"
+#define SAVED_TEMPORARY "temporary"
 
 void hm_host_keep(struct hm_host *host)
 {
@@ -119,14 +119,14 @@ void hm_host_keep_temporary(struct hm_host *host)
         }
     }
     if (kept->services_count > 0 || host->temporary.size > 0) {
-        hm_host_store(host, KEPT_TEMPORARY, &message, &host->temporary);
+        hm_host_store(host, SAVED_TEMPORARY, &message, &host->temporary);
     }
     hm_free(kept->services);
 }
 
 void hm_host_recall_temporary(struct hm_host *host)
 {
-    struct hm_bytes bytes = hm_module_load_file(host->ctx, KEPT_TEMPORARY);
+    struct hm_bytes bytes = hm_module_load_file(host->ctx, SAVED_TEMPORARY);
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     hm_buf_append(&host->temporary, bytes.data, bytes.size);

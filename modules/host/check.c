@@ -20,7 +20,7 @@ struct hm_check {
     struct hm_addr addr;
     uint32_t number; /* sequence number of this check */
     enum hm_health health;
-    enum hm_health told;        /* last reported health; HM_HEALTH_UNKNOWN: none yet */
+    enum hm_health reported;    /* last reported health; HM_HEALTH_UNKNOWN: none yet */
     bool listening;             /* result of the last port scan, for a plan with `listens` */
     bool waits;                 /* for a pass after hm_check_wait */
     char why[320];              /* id and reason of the last failure; empty: none */
@@ -81,11 +81,11 @@ static struct hm_check_plan default_plan(void)
 
 static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const char *host)
 {
-    bool told = tag->what == HM_CHECK_REPORTED;
-    uint32_t every_ms = told ? HM_CHECK_REPORTED_ONCE : 500;
+    bool reported = tag->what == HM_CHECK_REPORTED;
+    uint32_t every_ms = reported ? HM_CHECK_REPORTED_ONCE : 500;
     uint32_t fall = tag->fall ? tag->fall : 3;
     struct hm_check_plan plan = {
-        .told = told,
+        .reported = reported,
         .here = tag->here,
         .port = (uint16_t)tag->port,
         .path = *tag->path ? tag->path : NULL,
@@ -95,7 +95,7 @@ static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const ch
         .every_ms = tag->every_ms ? hm_max(tag->every_ms, 100) : every_ms,
         .timeout_ms = tag->timeout_ms ? tag->timeout_ms : 1000,
         .gone_ms = tag->gone_ms,
-        .fall = told ? 1 : fall,
+        .fall = reported ? 1 : fall,
         .rise = 1,
     };
     return hm_check_plan_copy(&plan);
@@ -232,7 +232,7 @@ static struct hm_addr addr_to_check(const struct hm_check_plan *plan, const stru
 }
 
 /* Returns the time at which a TTL check expires without an update. */
-static hm_ms told_until(const struct hm_check *check)
+static hm_ms ttl_expiry(const struct hm_check *check)
 {
     uint32_t every = check->plan.every_ms;
     return every == HM_CHECK_REPORTED_ONCE ? HM_NEVER : hm_module_now(check->checks->ctx) + every;
@@ -253,13 +253,13 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
                                .health = health,
                                .well_at = hm_module_now(checks->ctx),
                                .next_at = hm_module_now(checks->ctx)};
-    check->next_at = plan->told ? told_until(check) : check->next_at;
+    check->next_at = plan->reported ? ttl_expiry(check) : check->next_at;
     checks->first = check;
     check->further = plan->next ? hm_check_new(checks, plan->next, name, addr, health) : NULL;
     return check;
 }
 
-static void cancel(struct hm_check *check)
+static void cancel_check(struct hm_check *check)
 {
     if (check->probe) {
         hm_probe_cancel(check->probe);
@@ -271,7 +271,7 @@ static void cancel(struct hm_check *check)
     }
 }
 
-static bool runs(const struct hm_check *check)
+static bool is_running(const struct hm_check *check)
 {
     return check->probe || check->run;
 }
@@ -292,7 +292,7 @@ void hm_check_free(struct hm_check *check)
         return;
     }
     hm_check_free(check->further);
-    cancel(check);
+    cancel_check(check);
     if (!has_ended(check, DYING_MS)) {
         close(check->killed);
     }
@@ -311,12 +311,12 @@ static bool is_same_text(const char *a, const char *b)
 }
 
 /* Returns true if `check` matches the first check of the plan. */
-static bool does(const struct hm_check *check, const struct hm_check_plan *plan,
-                 const struct hm_addr *addr)
+static bool matches_plan(const struct hm_check *check, const struct hm_check_plan *plan,
+                         const struct hm_addr *addr)
 {
     const struct hm_check_plan *own = &check->plan;
     struct hm_addr to = addr_to_check(plan, addr);
-    return own->listens == plan->listens && own->told == plan->told &&
+    return own->listens == plan->listens && own->reported == plan->reported &&
            is_same_text(own->command, plan->command) && is_same_text(own->path, plan->path) &&
            is_same_text(own->host, plan->host) && is_same_text(own->id, plan->id) &&
            own->status == plan->status && own->tls == plan->tls &&
@@ -328,7 +328,7 @@ static bool does(const struct hm_check *check, const struct hm_check_plan *plan,
 bool hm_check_is(const struct hm_check *check, const struct hm_check_plan *plan,
                  const struct hm_addr *addr)
 {
-    return does(check, plan, addr) && !check->further == !plan->next &&
+    return matches_plan(check, plan, addr) && !check->further == !plan->next &&
            (!plan->next || hm_check_is(check->further, plan->next, addr));
 }
 
@@ -336,9 +336,9 @@ void hm_check_inherit(struct hm_check *check, const struct hm_check *before)
 {
     for (; check; check = check->further) {
         for (const struct hm_check *old = before; old; old = old->further) {
-            if (does(check, &old->plan, &old->addr)) {
+            if (matches_plan(check, &old->plan, &old->addr)) {
                 check->health = old->health;
-                check->told = old->told;
+                check->reported = old->reported;
                 check->well_at = old->well_at;
                 memcpy(check->why, old->why, sizeof check->why);
             }
@@ -367,18 +367,18 @@ bool hm_check_is_closed(const struct hm_check *check)
 
 /* Returns the health after a reported failure. An application that reports its own failure gets
  * no traffic, even as the only instance. */
-static enum hm_health health_told(const struct hm_check *check)
+static enum hm_health reported_health(const struct hm_check *check)
 {
-    return check->plan.every_ms == HM_CHECK_REPORTED_ONCE ? check->told : HM_HEALTH_UNKNOWN;
+    return check->plan.every_ms == HM_CHECK_REPORTED_ONCE ? check->reported : HM_HEALTH_UNKNOWN;
 }
 
 void hm_check_presume(struct hm_check *check, enum hm_health health)
 {
     for (; check; check = check->further) {
         if (check->health == HM_HEALTH_UNKNOWN) {
-            check->health = check->plan.listens                ? HM_HEALTH_FAILING
-                            : check->told >= HM_HEALTH_FAILING ? health_told(check)
-                                                               : health;
+            check->health = check->plan.listens                    ? HM_HEALTH_FAILING
+                            : check->reported >= HM_HEALTH_FAILING ? reported_health(check)
+                                                                   : health;
         }
     }
 }
@@ -386,10 +386,10 @@ void hm_check_presume(struct hm_check *check, enum hm_health health)
 void hm_check_wait(struct hm_check *check, bool waits)
 {
     for (; check; check = check->further) {
-        check->waits = waits && hm_module_io(check->checks->ctx) && !check->plan.told &&
+        check->waits = waits && hm_module_io(check->checks->ctx) && !check->plan.reported &&
                        !(check->plan.listens && check->health == HM_HEALTH_UNKNOWN);
         if (check->waits) {
-            cancel(check); /* the service may have answered it before the wait */
+            cancel_check(check); /* the service may have answered it before the wait */
             check->next_at = hm_module_now(check->checks->ctx);
         }
     }
@@ -431,7 +431,7 @@ static void set_health(struct hm_check *check, enum hm_health health)
 
 /* Takes the result of a check into account. A service whose health is unknown needs a single pass,
  * whatever `rise` says. */
-static void take_result(struct hm_check *check, bool passed, const char *why)
+static void handle_result(struct hm_check *check, bool passed, const char *why)
 {
     const char *id = check->plan.id && !passed ? check->plan.id : "";
     snprintf(check->why, sizeof check->why, "%.200s%s%s", id, *id ? ": " : "", passed ? "" : why);
@@ -450,7 +450,7 @@ static void take_result(struct hm_check *check, bool passed, const char *why)
         log_check(check, HM_LOG_WARN, "check failed", why);
     } else if (check->health == HM_HEALTH_UNKNOWN && check->fails == check->plan.fall) {
         /* A starting container initially reports a failure, so that is only informational. */
-        log_check(check, check->plan.told ? HM_LOG_INFO : HM_LOG_WARN, "check has never passed",
+        log_check(check, check->plan.reported ? HM_LOG_INFO : HM_LOG_WARN, "check has never passed",
                   why);
     }
     if (passed && check->waits && check->health == HM_HEALTH_PASSING) {
@@ -461,15 +461,16 @@ static void take_result(struct hm_check *check, bool passed, const char *why)
 
 bool hm_check_report(struct hm_check *check, const char *id, enum hm_health health, const char *why)
 {
-    while (check && !(check->plan.told && strcmp(id, check->plan.id ? check->plan.id : "") == 0)) {
+    while (check &&
+           !(check->plan.reported && strcmp(id, check->plan.id ? check->plan.id : "") == 0)) {
         check = check->further;
     }
     if (check) {
-        check->next_at = told_until(check);
-        check->told = health;
-        take_result(check, health == HM_HEALTH_PASSING, why);
+        check->next_at = ttl_expiry(check);
+        check->reported = health;
+        handle_result(check, health == HM_HEALTH_PASSING, why);
         if (check->health == HM_HEALTH_FAILING) {
-            set_health(check, health_told(check));
+            set_health(check, reported_health(check));
         }
     }
     return check;
@@ -480,7 +481,7 @@ static void end_check(void *user, bool passed, const char *why)
     struct hm_check *check = user;
     check->probe = NULL;
     check->run = NULL;
-    take_result(check, passed, why);
+    handle_result(check, passed, why);
     hm_module_wake(check->checks->ctx, 0);
 }
 
@@ -501,14 +502,14 @@ static void start_check(struct hm_check *check, hm_ms now)
     const char *why;
     check->next_at = next_start(check, now);
     const struct hm_module_io *io = hm_module_io(check->checks->ctx);
-    if (check->plan.told) {
-        check->next_at = told_until(check);
-        take_result(check, false, "TTL expired without a status update");
+    if (check->plan.reported) {
+        check->next_at = ttl_expiry(check);
+        handle_result(check, false, "TTL expired without a status update");
         return;
     }
     if (check->plan.listens && (check->listening || check->health == HM_HEALTH_UNKNOWN)) {
         if (check->listening) {
-            take_result(check, true, "");
+            handle_result(check, true, "");
         }
         return;
     }
@@ -516,7 +517,7 @@ static void start_check(struct hm_check *check, hm_ms now)
         if (now < check->deadline + check->plan.timeout_ms) { /* it was killed just now */
             check->next_at = now + DYING_MS;
         } else {
-            take_result(check, false, "the command did not exit after SIGKILL");
+            handle_result(check, false, "the command did not exit after SIGKILL");
         }
         return;
     }
@@ -527,14 +528,14 @@ static void start_check(struct hm_check *check, hm_ms now)
     } else {
         check->probe = hm_probe_start(io, &check->addr, &check->plan, end_check, check, &why);
     }
-    if (!runs(check)) {
-        take_result(check, false, why);
+    if (!is_running(check)) {
+        handle_result(check, false, why);
     }
 }
 
 static bool is_to_look(const struct hm_check *check, hm_ms now)
 {
-    return check->plan.listens && !runs(check) && now >= check->next_at;
+    return check->plan.listens && !is_running(check) && now >= check->next_at;
 }
 
 /* Scans the socket tables once for all port checks that are due. If the scan fails, nothing
@@ -560,11 +561,11 @@ static void look_at_ports(struct hm_checks *checks, hm_ms now)
             addrs[at++].port = check->addr.port;
         }
     }
-    bool is_told = io->listening && io->listening(addrs, 2 * count, listening);
+    bool is_reported = io->listening && io->listening(addrs, 2 * count, listening);
     at = 0;
     for (struct hm_check *check = checks->first; check; check = check->next) {
         if (is_to_look(check, now)) {
-            check->listening = is_told ? listening[at] || listening[at + 1] : check->listening;
+            check->listening = is_reported ? listening[at] || listening[at + 1] : check->listening;
             at += 2;
         }
     }
@@ -577,11 +578,11 @@ bool hm_checks_tick(struct hm_checks *checks, hm_ms now)
     }
     look_at_ports(checks, now);
     for (struct hm_check *check = checks->first; check; check = check->next) {
-        if (runs(check) && now >= check->deadline) {
-            cancel(check);
-            take_result(check, false, "timed out");
+        if (is_running(check) && now >= check->deadline) {
+            cancel_check(check);
+            handle_result(check, false, "timed out");
         }
-        if (!runs(check) && now >= check->next_at) {
+        if (!is_running(check) && now >= check->next_at) {
             start_check(check, now);
         }
     }
@@ -597,7 +598,7 @@ hm_ms hm_checks_deadline(const struct hm_checks *checks)
         return HM_NEVER;
     }
     for (const struct hm_check *check = checks->first; check; check = check->next) {
-        hm_ms at = runs(check) ? check->deadline : check->next_at;
+        hm_ms at = is_running(check) ? check->deadline : check->next_at;
         soonest = hm_min(at, soonest);
     }
     return soonest;

@@ -12,7 +12,7 @@
 
 /* How a service is checked. every_ms is 0 for a service without a check. */
 struct hm_check_plan {
-    bool told;                  /* a TTL check: the application reports at least every every_ms */
+    bool reported;              /* a TTL check: the application reports at least every every_ms */
     bool here;                  /* the application listens on the loopback address */
     uint16_t port;              /* 0: the service's port */
     const char *id;             /* name of the check, if there are several; may be NULL */

@@ -145,19 +145,20 @@ static void on_ended(void *user, int)
 
 /* Sends the command to the hivemind-checks unit. Returns the connection, or -1 if the command
  * must run locally: the unit requires systemd, and cannot see the node's files. */
-static int ask_unit(const char *command, const struct hm_addr *addr, const struct hm_name *service)
+static int send_to_unit(const char *command, const struct hm_addr *addr,
+                        const struct hm_name *service)
 {
     const char *path = getenv(HM_CHECK_RUN_VARIABLE);
     struct sockaddr_un name = {.sun_family = AF_UNIX};
-    struct hm_check_run asked = {.service = *service, .addr = *addr};
+    struct hm_check_run requested = {.service = *service, .addr = *addr};
     if (!path || strstr(command, "/var/lib/hivemind")) {
         return -1;
     }
     snprintf(name.sun_path, sizeof name.sun_path, "%s", path);
-    snprintf(asked.command, sizeof asked.command, "%s", command);
+    snprintf(requested.command, sizeof requested.command, "%s", command);
     int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd >= 0 && (connect(fd, (struct sockaddr *)&name, sizeof name) != 0 ||
-                    send(fd, &asked, sizeof asked, MSG_NOSIGNAL) != sizeof asked)) {
+                    send(fd, &requested, sizeof requested, MSG_NOSIGNAL) != sizeof requested)) {
         close(fd);
         return -1;
     }
@@ -199,7 +200,7 @@ struct hm_command_run *hm_command_start(const struct hm_module_io *io, const str
 {
     struct hm_command_run *run = hm_alloc(1, sizeof *run);
     *run = (struct hm_command_run){.io = io,
-                                   .process = ask_unit(command, addr, service),
+                                   .process = send_to_unit(command, addr, service),
                                    .output = -1,
                                    .done = done,
                                    .user = user};

@@ -137,7 +137,7 @@ static void read_answer(struct hm_probe *probe)
 
 /* Detects a TCP self-connection: nothing listens, and the kernel chose the target port as the
  * source port. */
-static bool is_own(int fd)
+static bool is_self_connection(int fd)
 {
     struct sockaddr_storage ends[2] = {{0}};
     socklen_t size[2] = {sizeof ends[0], sizeof ends[1]};
@@ -146,7 +146,7 @@ static bool is_own(int fd)
            memcmp(&ends[0], &ends[1], sizeof ends[0]) == 0;
 }
 
-static void ready(void *user, int)
+static void on_ready(void *user, int)
 {
     struct hm_probe *probe = user;
     int error = 0;
@@ -158,7 +158,7 @@ static void ready(void *user, int)
     if (!probe->connected && getsockopt(probe->fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) {
         error = errno;
     }
-    error = !error && is_own(probe->fd) ? ECONNREFUSED : error;
+    error = !error && is_self_connection(probe->fd) ? ECONNREFUSED : error;
     if (error || !probe->http) {
         end_probe(probe, error == 0, error ? strerror(error) : "");
         return;
@@ -201,7 +201,7 @@ struct hm_probe *hm_probe_start(const struct hm_module_io *io, const struct hm_a
                                .status = plan->status,
                                .done = done,
                                .user = user};
-    probe->watch = io->watch(io->context, fd, HM_WATCH_WRITE, ready, probe);
+    probe->watch = io->watch(io->context, fd, HM_WATCH_WRITE, on_ready, probe);
     if (!probe->watch) {
         *why = "cannot monitor the check's socket";
         hm_tls_close(tls);

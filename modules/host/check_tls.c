@@ -67,7 +67,7 @@ struct hm_tls *hm_tls_open(int fd, const char *host, const char **why)
 }
 
 /* Translates a failed SSL read or write into `events` and `why`. */
-static ssize_t explain(struct hm_tls *tls, int result, int *events, const char **why)
+static ssize_t explain_error(struct hm_tls *tls, int result, int *events, const char **why)
 {
     const struct library *library = &tls->library;
     int system = errno;
@@ -96,7 +96,7 @@ ssize_t hm_tls_write(struct hm_tls *tls, const void *data, size_t size, int *eve
     tls->library.ERR_clear_error();
     errno = 0;
     int done = tls->library.SSL_write(tls->ssl, data, (int)size);
-    return done > 0 ? done : explain(tls, done, events, why);
+    return done > 0 ? done : explain_error(tls, done, events, why);
 }
 
 ssize_t hm_tls_read(struct hm_tls *tls, void *into, size_t size, int *events, const char **why)
@@ -104,7 +104,7 @@ ssize_t hm_tls_read(struct hm_tls *tls, void *into, size_t size, int *events, co
     tls->library.ERR_clear_error();
     errno = 0;
     int done = tls->library.SSL_read(tls->ssl, into, (int)size);
-    return done > 0 ? done : explain(tls, done, events, why);
+    return done > 0 ? done : explain_error(tls, done, events, why);
 }
 
 void hm_tls_close(struct hm_tls *tls)

@@ -9,7 +9,7 @@
 /* An `undrain` request, which is answered when the services have passed a new check. */
 struct hm_undrain {
     uint64_t token;
-    struct hm_change_instance asked; /* the request, without its lists and strings */
+    struct hm_change_instance requested; /* the request, without its lists and strings */
     hm_ms until;
 };
 
@@ -60,7 +60,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
  * or NULL. */
 static inline const char *hm_host_container(const struct hm_host_service *own)
 {
-    const char *id = own->plan.told ? own->plan.id : NULL;
+    const char *id = own->plan.reported ? own->plan.id : NULL;
     return id && strncmp(id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0 ? id : NULL;
 }
 /* Schedules a tick for the next deadline. */

@@ -192,8 +192,8 @@ static void carry_announcements(struct hm_host *host, struct hm_host_services *b
     }
 }
 
-static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *,
-                   const struct hm_conf_node *root)
+static void reload_config(struct hm_module_ctx *ctx, const struct hm_conf_node *,
+                          const struct hm_conf_node *root)
 {
     struct hm_host *host = hm_module_state(ctx);
     struct hm_host_settings before = host->settings;
@@ -214,7 +214,7 @@ static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *,
     hm_host_wake(host);
 }
 
-static void tick(struct hm_module_ctx *ctx, hm_ms now)
+static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_host *host = hm_module_state(ctx);
     bool changed = host->undecided;
@@ -285,9 +285,9 @@ static bool is_waiting(const struct hm_host_service *service)
 }
 
 /* Reports why a virtual host was rejected, and how the service can obtain it. */
-static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
-                         const struct hm_service *service, bool in_container,
-                         struct hm_bytes refusal)
+static void report_refusal(struct hm_module_ctx *ctx, const char *key,
+                           const struct hm_service *service, bool in_container,
+                           struct hm_bytes refusal)
 {
     const uint8_t *end = memchr(refusal.data, ';', refusal.size);
     struct hm_bytes why = {refusal.data, end ? (size_t)(end - refusal.data) : refusal.size};
@@ -310,7 +310,7 @@ static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
 }
 
 /* Adds a status field for each service or container with a rejected virtual host. */
-static void tell_refusals(const struct hm_host *host)
+static void report_refusals(const struct hm_host *host)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -330,7 +330,7 @@ static void tell_refusals(const struct hm_host *host)
                                          : hm_name_bytes(&refusal->service);
         snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
         if (own) {
-            tell_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
+            report_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
         } else if (refusal->reason.size && memmem(refusal->reason.data, refusal->reason.size,
                                                   "--internal", strlen("--internal"))) {
             hm_module_status_field(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
@@ -362,7 +362,7 @@ static void report_renamed_tags(const struct hm_host *host)
     }
 }
 
-static void status(struct hm_module_ctx *ctx)
+static void report_status(struct hm_module_ctx *ctx)
 {
     static const struct {
         const char *fact;
@@ -390,21 +390,21 @@ static void status(struct hm_module_ctx *ctx)
         host->extension->status(host);
     }
     report_renamed_tags(host);
-    tell_refusals(host);
+    report_refusals(host);
 }
 
 /* Handles a request from an autoscaler. */
-static void asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
-    const struct hm_module_member *from = hm_module_find_member(ctx, &question->from);
+    const struct hm_module_member *from = hm_module_find_member(ctx, &request->from);
     struct hm_id id = hm_module_node_id(ctx);
     const struct hm_module_member *own = hm_module_find_member(ctx, &id);
     struct hm_message drain = HM_MSG(drain, .draining = true);
     HM_LOCAL(hm_buf, body);
     double load = 0;
     bool may = own && from && hm_module_member_has_role(from, "autoscaler");
-    if (may && question->number == HM_HOST_DRAIN) {
-        struct hm_role_request order = *question;
+    if (may && request->number == HM_HOST_DRAIN) {
+        struct hm_role_request order = *request;
         order.role = "autoscaler"; /* any host could claim to have that role */
         if (!hm_module_may_command(ctx, &order)) {
             return;
@@ -416,7 +416,7 @@ static void asked(struct hm_module_ctx *ctx, const struct hm_role_request *quest
         hm_host_load_encode(&(struct hm_host_load){(uint32_t)(percent + 0.5)}, &body);
     }
     hm_module_reply(
-        ctx, question->token,
+        ctx, request->token,
         &(struct hm_reply){.status = may ? HM_OK : HM_DENIED, .body = hm_buf_view(&body)});
 }
 
@@ -453,11 +453,11 @@ const struct hm_module hm_host_module = {
     .check = check_host,
     .init = init_host,
     .start = start_host,
-    .reload = reload,
+    .reload = reload_config,
     .request = hm_host_request,
-    .tick = tick,
-    .status = status,
+    .tick = run_timers,
+    .status = report_status,
     .fini = fini_host,
     .requests = requests,
-    .role_request = asked,
+    .role_request = on_role_request,
 };

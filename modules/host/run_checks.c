@@ -55,7 +55,7 @@ static bool is_of_services(const struct hm_settings *settings, const struct hm_a
 /* ---- running one check in a child process ---- */
 
 /* Collects the command's output until it exits or the node cancels the check. */
-static void follow(pid_t pid, int output, int connection)
+static void collect_output(pid_t pid, int output, int connection)
 {
     enum { ENDED, OUTPUT, GIVEN_UP };
     struct hm_check_end end = {0};
@@ -80,7 +80,7 @@ static void follow(pid_t pid, int output, int connection)
     waitpid(pid, NULL, 0); /* keeps the connection open while the process hangs */
 }
 
-static void serve(const struct hm_settings *settings, int connection)
+static void serve_command(const struct hm_settings *settings, int connection)
 {
     struct hm_check_end refused = {.status = -1};
     struct hm_check_run request;
@@ -102,7 +102,7 @@ static void serve(const struct hm_settings *settings, int connection)
             0) {
         close(ends[1]);
         (void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* only our end of the pipe */
-        follow(pid, ends[0], connection);
+        collect_output(pid, ends[0], connection);
     }
 }
 
@@ -145,7 +145,7 @@ static int run_checks(struct hm_given *given)
         }
         if (fork() == 0) {
             sigprocmask(SIG_UNBLOCK, &reload, NULL);
-            serve(&settings, connection);
+            serve_command(&settings, connection);
             _exit(0);
         }
         close(connection);

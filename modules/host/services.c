@@ -146,7 +146,7 @@ void hm_host_services_fini(struct hm_host_services *services)
 }
 
 /* Appends text from outside in quotation marks, with control characters escaped. */
-static void quote(struct hm_buf *why, const void *text, size_t size)
+static void append_quoted(struct hm_buf *why, const void *text, size_t size)
 {
     char copy[256];
     size_t shown = size < sizeof copy ? size : sizeof copy - 1;
@@ -158,9 +158,9 @@ static void quote(struct hm_buf *why, const void *text, size_t size)
 bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *why)
 {
     if (!hm_conf_name_fits(HM_CONF_SERVICE, service->name.text)) {
-        quote(why, service->name.text, service->name.size);
+        append_quoted(why, service->name.text, service->name.size);
         hm_buf_printf(why, " is not a service name: %s",
-                      hm_conf_type_words(HM_CONF_SERVICE)->example);
+                      hm_conf_type_terms(HM_CONF_SERVICE)->example);
         return false;
     }
     if (service->port == 0) {
@@ -174,7 +174,7 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
         bool is_address = hm_bytes_begin(hm_name_bytes(tag), hm_bytes_of_text(HM_ADDRESS_TAG));
         bool is_tag = tag->size > 0 && hm_utf8_is_plain(hm_name_bytes(tag));
         if (!is_tag || (is_address && (addresses++ || hm_addr_is_none(&address)))) {
-            quote(why, tag->text, tag->size);
+            append_quoted(why, tag->text, tag->size);
             hm_buf_append_text(why, is_tag
                                         ? " is invalid: a service can have only one address, which "
                                           "must be an IP address that other machines can reach"
@@ -184,7 +184,7 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
     }
     for (uint32_t i = 0; i < service->vhosts_count; i++) {
         if (!hm_name_is_vhost(service->vhosts[i].name)) {
-            quote(why, service->vhosts[i].name.data, service->vhosts[i].name.size);
+            append_quoted(why, service->vhosts[i].name.data, service->vhosts[i].name.size);
             hm_buf_append_text(
                 why, " is not a valid virtual host: use a domain name without a trailing dot, such "
                      "as shop.corp.internal, and Punycode (xn--) for non-ASCII names");

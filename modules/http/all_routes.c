@@ -57,8 +57,8 @@ const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node
 {
     HM_LOCAL(hm_loader, loader);
     struct list list = {0};
-    for (size_t i = 0; hm_http_routes_own[i]; i++) {
-        HM_APPEND(list.items, list.count) = hm_http_routes_own[i];
+    for (size_t i = 0; hm_http_routes_builtin[i]; i++) {
+        HM_APPEND(list.items, list.count) = hm_http_routes_builtin[i];
     }
     for (size_t i = 0; extension && extension->tables[i]; i++) {
         for (const struct hm_http_route *route = extension->tables[i]; route->method; route++) {

@@ -56,7 +56,7 @@ static void post_service(struct hm_http_call *call, const struct hm_message *rep
         return;
     }
     if (hm_http_covers_announce(call, announce)) {
-        hm_http_ask(call, &message, announce->timeout_ms);
+        hm_http_query(call, &message, announce->timeout_ms);
     }
 }
 

@@ -28,7 +28,7 @@ void hm_http_shared_drop(struct hm_http_answer_shared *answer)
     }
 }
 
-static void clear(struct hm_http_shared *shared)
+static void clear_cache(struct hm_http_shared *shared)
 {
     for (size_t i = 0; i < shared->count; i++) {
         hm_http_shared_drop(shared->items[i]);
@@ -43,7 +43,7 @@ struct hm_http_answer_shared *hm_http_shared_find(struct hm_http_shared *shared,
                                                   const char *key)
 {
     if (shared->changes != changes || (shared->ends_at && hm_now_ms() >= shared->ends_at)) {
-        clear(shared);
+        clear_cache(shared);
         shared->changes = changes;
     }
     uint32_t at = HM_INDEX_FIND(&shared->index, hash_key(key), slot,
@@ -91,7 +91,7 @@ void hm_http_shared_forget(struct hm_http_shared *shared, struct hm_http_answer_
 
 void hm_http_shared_fini(struct hm_http_shared *shared)
 {
-    clear(shared);
+    clear_cache(shared);
     hm_index_fini(&shared->index);
     hm_free(shared->items);
     *shared = (struct hm_http_shared){0};

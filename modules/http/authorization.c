@@ -22,7 +22,7 @@
 
 /* Is the Host header an IP address, or a name of this machine? A page of another site can make its
  * own name resolve to this machine (DNS rebinding), and a node without tokens would answer it. */
-static bool is_own_name(const char *host)
+static bool is_local_name(const char *host)
 {
     char name[HM_ADDR_TEXT_BYTES] = "";
     struct hm_addr addr;
@@ -38,11 +38,11 @@ static bool is_own_name(const char *host)
 }
 
 /* Returns why a request without a token must be rejected, or NULL. */
-static const char *find_stranger(const struct hm_http_request *request)
+static const char *anonymous_refusal(const struct hm_http_request *request)
 {
     const char *site = hm_http_header(request, "Sec-Fetch-Site");
     bool is_page = strcspn(request->target, "?") == strlen("/"); /* links to it are fine */
-    if (!is_own_name(hm_http_header(request, "Host"))) {
+    if (!is_local_name(hm_http_header(request, "Host"))) {
         return "without tokens, the Host header must be an IP address or localhost, to prevent DNS "
                "rebinding; make your proxy send such a Host header, or configure a token file in "
                "http.tokens";
@@ -80,7 +80,7 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
         (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(request->token), grant);
     } else if ((given = hm_http_cookie(request, COOKIE))) {
         *by_cookie = hm_http_permissions_find(api->rights, hm_bytes_of_text(given), grant);
-    } else if (!find_stranger(request) &&
+    } else if (!anonymous_refusal(request) &&
                hm_http_permissions_find(api->rights, HM_HTTP_NO_TOKEN, grant) &&
                !hm_route_is_own(&client)) {
         *grant =
@@ -105,7 +105,7 @@ static bool has_tokens(struct hm_http_api *api)
 
 const char *hm_http_find_untrusted(struct hm_http_api *api, const struct hm_http_request *request)
 {
-    return has_tokens(api) ? NULL : find_stranger(request);
+    return has_tokens(api) ? NULL : anonymous_refusal(request);
 }
 
 bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_permission right)

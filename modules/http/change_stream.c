@@ -28,8 +28,8 @@ static void poll_changes(struct hm_http_feed *feed)
     HM_LOCAL(hm_http_message, message);
     message.wait_ms = POLL_MS;
     topic->stream->encode_poll(&topic->name, hm_buf_view(&feed->version), &message);
-    hm_http_ask_for(feed->api, topic->role.text, topic->number, hm_buf_view(&message.body), POLL_MS,
-                    hm_http_feed_reply, feed);
+    hm_http_query_detached(feed->api, topic->role.text, topic->number, hm_buf_view(&message.body),
+                           POLL_MS, hm_http_feed_reply, feed);
 }
 
 /* Adds a batch of changes to the feed. Only the last change carries the version, so a client
@@ -94,8 +94,8 @@ static void request_items(struct hm_http_call *call, const char *since)
     hm_buf_append_text(&prefix, "data: ");
     topic.stream->encode_start(&input, &cursor, &message, &prefix);
     start->prefix = hm_arena_text(&call->arena, (const char *)prefix.data, prefix.size);
-    hm_http_ask_role(call, topic.role.text, topic.number, hm_buf_view(&message.body),
-                     message.wait_ms);
+    hm_http_query_role(call, topic.role.text, topic.number, hm_buf_view(&message.body),
+                       message.wait_ms);
 }
 
 static void begin_stream(struct hm_http_call *call)
@@ -146,7 +146,7 @@ static void join_feed(struct hm_http_call *call, const json_t *items, const char
     hm_buf_printf(&text, "id: %s\nevent: live\ndata: {}\n\n", version);
     if (LIST_EMPTY(&feed->streams)) { /* the feed was idle, and restarts at this version */
         feed->round++;
-        feed->outdated = feed->asked;
+        feed->outdated = feed->requested;
         feed->caught_up = true;
         hm_buf_set(&feed->version, hm_bytes_of_text(version));
     }

@@ -9,33 +9,34 @@
 /* Cache lifetime of check output, which can change without a change of the cluster state. */
 #define OUTPUTS_MS 2000u
 
-static bool is_asked(const struct hm_http_failing_checks *asking, const struct hm_name *host)
+static bool is_requested(const struct hm_http_failing_checks *requesting,
+                         const struct hm_name *host)
 {
-    return asking->count == HM_HTTP_CHECK_HOSTS_MAX ||
-           HM_FIND(asking->hosts, asking->count, asked, hm_name_equal(asked, host));
+    return requesting->count == HM_HTTP_CHECK_HOSTS_MAX ||
+           HM_FIND(requesting->hosts, requesting->count, requested, hm_name_equal(requested, host));
 }
 
 static void choose_hosts(struct hm_http_call *call, const struct hm_instances_reply *reply,
                          bool wants_outputs)
 {
-    struct hm_http_failing_checks *asking = hm_arena_alloc(&call->arena, 1, sizeof *asking);
+    struct hm_http_failing_checks *requesting = hm_arena_alloc(&call->arena, 1, sizeof *requesting);
     for (uint32_t i = 0; i < reply->instances_count && wants_outputs; i++) {
         const struct hm_instance_view *instance = &reply->instances[i];
-        if (!instance->passing && !is_asked(asking, &instance->host)) {
-            asking->hosts[asking->count++] = instance->host;
+        if (!instance->passing && !is_requested(requesting, &instance->host)) {
+            requesting->hosts[requesting->count++] = instance->host;
         }
     }
-    call->own = asking;
+    call->own = requesting;
     struct hm_http_shared *shared = &call->api->shared[call->versioned];
-    if (asking->count && !shared->ends_at) {
+    if (requesting->count && !shared->ends_at) {
         shared->ends_at = hm_now_ms() + OUTPUTS_MS;
     }
 }
 
 static void keep_states(struct hm_http_call *call, const struct hm_checks_reply *reply)
 {
-    struct hm_http_failing_checks *asking = call->own;
-    struct hm_checks_reply *kept = &asking->states[asking->next - 1];
+    struct hm_http_failing_checks *requesting = call->own;
+    struct hm_checks_reply *kept = &requesting->states[requesting->next - 1];
     kept->checks = hm_arena_alloc(&call->arena, reply->checks_count, sizeof *kept->checks);
     for (uint32_t i = 0; i < reply->checks_count; i++) {
         kept->checks[i] = reply->checks[i];
@@ -44,38 +45,38 @@ static void keep_states(struct hm_http_call *call, const struct hm_checks_reply 
     kept->checks_count = reply->checks_count;
 }
 
-bool hm_http_ask_checks(struct hm_http_call *call, const struct hm_message *reply,
-                        const struct hm_message *query, bool wants_outputs)
+bool hm_http_query_checks(struct hm_http_call *call, const struct hm_message *reply,
+                          const struct hm_message *query, bool wants_outputs)
 {
-    struct hm_http_failing_checks *asking = call->own;
+    struct hm_http_failing_checks *requesting = call->own;
     if (!reply) {
-        hm_http_ask(call, query, 0);
+        hm_http_query(call, query, 0);
         return false;
     }
     bool is_unknown = reply->kind == HM_MSG_instances_reply && /* a service that is not there: [] */
                       reply->instances_reply.status == HM_NOT_FOUND;
-    bool is_of_host = asking && asking->is_at_host;
+    bool is_of_host = requesting && requesting->is_at_host;
     if (!is_of_host && !is_unknown && hm_http_refused(call, reply, HM_MSG_instances_reply)) {
         return false;
     }
-    if (!asking) {
+    if (!requesting) {
         choose_hosts(call, &reply->instances_reply, wants_outputs);
-        asking = call->own;
+        requesting = call->own;
     } else if (reply->kind == HM_MSG_checks_reply) {
         keep_states(call, &reply->checks_reply);
     } else if (is_of_host) {
-        asking->next = asking->count; /* a host timed out: the others may take as long */
+        requesting->next = requesting->count; /* a host timed out: the others may take as long */
     }
-    asking->is_at_host = asking->next < asking->count;
-    if (asking->is_at_host) {
-        hm_http_ask(call,
-                    &HM_MSG(checks_query, .host = asking->hosts[asking->next++],
-                            .service = query->instances_query.service),
-                    0);
+    requesting->is_at_host = requesting->next < requesting->count;
+    if (requesting->is_at_host) {
+        hm_http_query(call,
+                      &HM_MSG(checks_query, .host = requesting->hosts[requesting->next++],
+                              .service = query->instances_query.service),
+                      0);
         return false;
     }
     if (is_of_host) {
-        hm_http_ask(call, query, 0); /* repeat the query: its first reply was discarded */
+        hm_http_query(call, query, 0); /* repeat the query: its first reply was discarded */
         return false;
     }
     return true;
@@ -84,7 +85,7 @@ bool hm_http_ask_checks(struct hm_http_call *call, const struct hm_message *repl
 static void get_checks(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_name name = hm_name_of(hm_conf_text(call->values, "name"));
-    if (!hm_http_ask_checks(call, reply, &HM_MSG(instances_query, .service = name), true) ||
+    if (!hm_http_query_checks(call, reply, &HM_MSG(instances_query, .service = name), true) ||
         hm_http_refused(call, reply, HM_MSG_instances_reply)) {
         return;
     }

@@ -17,5 +17,5 @@ struct hm_http_failing_checks {
  * the hosts of unserved services, which takes a second for an unresponsive host. The handler
  * calls this with each `reply`; it returns true when `reply` is the reply to `query`.
  * `call->own` is a struct hm_http_failing_checks. */
-bool hm_http_ask_checks(struct hm_http_call *call, const struct hm_message *reply,
-                        const struct hm_message *query, bool wants_outputs);
+bool hm_http_query_checks(struct hm_http_call *call, const struct hm_message *reply,
+                          const struct hm_message *query, bool wants_outputs);

@@ -31,7 +31,7 @@ struct hm_http_event_stream {
     uint64_t service;
     unsigned beats;
     unsigned round;
-    bool is_told;       /* the client was notified of lost rows */
+    bool is_reported;   /* the client was notified of lost rows */
     bool is_idle;       /* everything was sent; waiting for a wakeup */
     char *prefix;       /* as in struct hm_http_stream_filter */
     struct hm_buf note; /* text that is sent before further events, in pieces of any size */
@@ -62,8 +62,8 @@ static void drop_all(struct hm_http_feed *feed, uint64_t next)
     feed->oldest = feed->next = next;
 }
 
-static void render(struct hm_http_feed *feed, const struct hm_event *event,
-                   const struct hm_message *body, struct hm_http_event *out)
+static void render_event(struct hm_http_feed *feed, const struct hm_event *event,
+                         const struct hm_message *body, struct hm_http_event *out)
 {
     const struct hm_name *host = hm_event_hosts_subject(&feed->hosts, event, body);
     json_auto_t *json = hm_show_event(&feed->hosts, event, body);
@@ -102,14 +102,14 @@ static void add_event(struct hm_http_feed *feed, const struct hm_event *event)
     if (hm_message_decode_first(event->body, &arena, &body) == HM_OK) {
         hm_message_make_plain(&body, &arena);
         hm_event_hosts_learn(&feed->hosts, &body);
-        render(feed, event, &body, &added);
+        render_event(feed, event, &body, &added);
     }
     hm_http_feed_add(feed, event->index, &added);
 }
 
 /* ---- reading them ---- */
 
-static void take_events(struct hm_http_feed *feed, const struct hm_events_reply *reply)
+static void handle_events(struct hm_http_feed *feed, const struct hm_events_reply *reply)
 {
     for (uint32_t i = 0; i < reply->events_count; i++) {
         add_event(feed, &reply->events[i]);
@@ -120,7 +120,7 @@ static void take_events(struct hm_http_feed *feed, const struct hm_events_reply 
     }
 }
 
-static bool take_reply(struct hm_http_feed *feed, enum hm_status status, struct hm_bytes body)
+static bool handle_reply(struct hm_http_feed *feed, enum hm_status status, struct hm_bytes body)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply;
@@ -130,14 +130,14 @@ static bool take_reply(struct hm_http_feed *feed, enum hm_status status, struct 
         feed->knows_members = true;
     } else if (taken && reply.kind == HM_MSG_events_reply &&
                (reply.events_reply.status == HM_OK || reply.events_reply.status == HM_COMPACTED)) {
-        take_events(feed, &reply.events_reply);
+        handle_events(feed, &reply.events_reply);
     } else {
         taken = false;
     }
     return taken;
 }
 
-static void ask_next(struct hm_http_feed *feed)
+static void request_next_events(struct hm_http_feed *feed)
 {
     uint32_t wait_ms = feed->caught_up ? WAIT_MS : 0;
     struct hm_message message = HM_MSG(members_query, .all = true);
@@ -146,10 +146,10 @@ static void ask_next(struct hm_http_feed *feed)
     }
     HM_LOCAL(hm_buf, body);
     hm_message_encode(&body, &message);
-    hm_http_ask_for(feed->api, "", 0, hm_buf_view(&body), wait_ms, hm_http_feed_reply, feed);
+    hm_http_query_detached(feed->api, "", 0, hm_buf_view(&body), wait_ms, hm_http_feed_reply, feed);
 }
 
-const struct hm_http_feed_source hm_http_event_source = {ask_next, take_reply};
+const struct hm_http_feed_source hm_http_event_source = {request_next_events, handle_reply};
 
 /* ---- the whole feed ---- */
 
@@ -168,7 +168,7 @@ void hm_http_feed_reply(void *user, const struct hm_reply *reply)
 
 /* Takes the reply that the node's thread has stored, and asks for more events. Then wakes all
  * streams. */
-static void pump(struct hm_http_feed *feed)
+static void pump_feed(struct hm_http_feed *feed)
 {
     HM_LOCAL(hm_buf, reply);
     pthread_mutex_lock(&feed->lock);
@@ -183,13 +183,13 @@ static void pump(struct hm_http_feed *feed)
     feed->news = 0;
     pthread_mutex_unlock(&feed->lock);
     if (replied) {
-        feed->asked = false;
+        feed->requested = false;
         /* After a failure the question is repeated at the next beat. */
-        feed->failed = !feed->outdated && !feed->source->take(feed, status, hm_buf_view(&reply));
+        feed->failed = !feed->outdated && !feed->source->deliver(feed, status, hm_buf_view(&reply));
         feed->outdated = false;
     }
     if (news & HM_HTTP_FEED_RENEWED && !feed->topic.stream) {
-        feed->outdated = feed->asked;
+        feed->outdated = feed->requested;
         drop_all(feed, 0);
         feed->caught_up = false;
     }
@@ -198,8 +198,8 @@ static void pump(struct hm_http_feed *feed)
         feed->failed = false;
     }
     feed->round += (news & HM_HTTP_FEED_CLOSED) != 0;
-    if (!feed->asked && !feed->failed) {
-        feed->asked = true;
+    if (!feed->requested && !feed->failed) {
+        feed->requested = true;
         feed->source->ask(feed);
     }
     struct hm_http_event_stream *at;
@@ -218,14 +218,15 @@ static void set_front(struct hm_http_feed *feed, struct hm_http_request *request
     HM_SCOPED_LOCK(&feed->lock);
     feed->front = request;
     /* Pick up the previous stream's pending work: a reply, a notification, or the first query. */
-    if (request && (feed->replied || feed->news || (!feed->asked && !feed->failed))) {
+    if (request && (feed->replied || feed->news || (!feed->requested && !feed->failed))) {
         hm_http_resume(request);
     }
 }
 
 /* ---- one stream ---- */
 
-static bool shows(const struct hm_http_event_stream *stream, const struct hm_http_event *event)
+static bool includes_event(const struct hm_http_event_stream *stream,
+                           const struct hm_http_event *event)
 {
     return (stream->service == 0 || HM_FIND(event->services, event->service_count, service,
                                             *service == stream->service || *service == 0)) &&
@@ -286,7 +287,7 @@ static size_t write_events(struct hm_http_event_stream *stream, char *out, size_
     size_t size = 0;
     while (stream->next < feed->next && size < most) {
         const struct hm_http_event *event = event_at(feed, stream->next);
-        size_t left = shows(stream, event) ? event->frame.size - stream->offset : 0;
+        size_t left = includes_event(stream, event) ? event->frame.size - stream->offset : 0;
         size_t part = left < most - size ? left : most - size;
         if (part) {
             memcpy(out + size, event->frame.data + stream->offset, part);
@@ -309,12 +310,12 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t mo
     struct hm_http_feed *feed = stream->feed;
     stream->is_idle = false;
     if (feed->front == request) {
-        pump(feed);
+        pump_feed(feed);
     }
     bool ends = stream->round != feed->round;
-    if (ends && feed->lost == feed->round && !stream->offset && !stream->is_told) {
+    if (ends && feed->lost == feed->round && !stream->offset && !stream->is_reported) {
         hm_buf_append_text(&stream->note, "id:\nevent: reset\ndata: {}\n\n");
-        stream->is_told = true;
+        stream->is_reported = true;
     }
     size_t size = write_note(stream, out, most);
     if (ends) {
@@ -419,7 +420,7 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
     feed->front = feed->front ? feed->front : call->request;
     pthread_mutex_unlock(&feed->lock);
     call->own = stream;
-    call->free_own = end_stream;
+    call->free_user_data = end_stream;
     struct MHD_Response *response = hm_http_stream(call->request, &events);
     hm_http_response_header(response, "Cache-Control", "no-store");
     hm_http_response_header(response, "X-Accel-Buffering", "no"); /* nginx would buffer events */

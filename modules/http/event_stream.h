@@ -28,7 +28,7 @@ struct hm_http_feed_source {
     /* Requests more events. The reply must go to hm_http_feed_reply. */
     void (*ask)(struct hm_http_feed *feed);
     /* Adds the events in a reply to the feed. Returns false if the reply is an error or invalid. */
-    bool (*take)(struct hm_http_feed *feed, enum hm_status status, struct hm_bytes body);
+    bool (*deliver)(struct hm_http_feed *feed, enum hm_status status, struct hm_bytes body);
 };
 
 struct hm_http_event {
@@ -71,7 +71,7 @@ struct hm_http_feed {
     struct hm_event_hosts hosts;
     bool knows_members;
     bool caught_up; /* `next` was the newest event */
-    bool asked;     /* a query to the node is pending */
+    bool requested; /* a query to the node is pending */
     bool outdated;  /* the pending query predates a control plane recovery */
     bool failed;    /* the last query failed, and is retried at the next heartbeat */
     unsigned beats;

@@ -35,19 +35,19 @@ static void free_reading(void *own)
     hm_free(reading);
 }
 
-static void ask_page(struct hm_http_call *call, const struct reading *reading)
+static void request_page(struct hm_http_call *call, const struct reading *reading)
 {
     hm_ms now = hm_now_ms();
     bool waits = !json_array_size(reading->events) && reading->next >= reading->from;
     uint32_t wait_ms = waits && now < reading->until ? (uint32_t)(reading->until - now) : 0;
-    hm_http_ask(
+    hm_http_query(
         call,
         &HM_MSG(events_query, .from = reading->next, .most = PAGE_EVENTS_MAX, .wait_ms = wait_ms),
         wait_ms);
 }
 
-static void take_event(struct hm_http_call *call, struct reading *reading,
-                       const struct hm_event *event)
+static void add_event(struct hm_http_call *call, struct reading *reading,
+                      const struct hm_event *event)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
@@ -64,14 +64,14 @@ static void take_event(struct hm_http_call *call, struct reading *reading,
 }
 
 /* Adds a page of events. True: the answer is complete. */
-static bool take_page(struct hm_http_call *call, struct reading *reading,
-                      const struct hm_events_reply *page)
+static bool add_page(struct hm_http_call *call, struct reading *reading,
+                     const struct hm_events_reply *page)
 {
     uint64_t due = hm_max(reading->next, reading->from);
     reading->gap = reading->gap || (due && page->events_count && page->events[0].index > due);
     for (uint32_t i = 0; i < page->events_count && json_array_size(reading->events) < reading->most;
          i++) {
-        take_event(call, reading, &page->events[i]);
+        add_event(call, reading, &page->events[i]);
         reading->bytes += json_array_size(reading->events) ? page->events[i].body.size : 0;
         reading->most =
             reading->bytes < PAGE_BYTES_MAX ? reading->most : json_array_size(reading->events);
@@ -101,7 +101,7 @@ static void begin_stream(struct hm_http_call *call, const struct hm_message *rep
         hm_http_feed_stream(&call->api->feed, call, (uint64_t)hm_conf_integer(call->values, "from"),
                             &filter);
     } else { /* only the index is needed, so this asks for a role that no member has */
-        hm_http_ask(call, &HM_MSG(members_query, .role = hm_name_of("-")), 0);
+        hm_http_query(call, &HM_MSG(members_query, .role = hm_name_of("-")), 0);
     }
 }
 
@@ -113,7 +113,7 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
         begin_stream(call, reply);
     } else if (!reply) {
         call->own = reading = hm_alloc(1, sizeof *reading);
-        call->free_own = free_reading;
+        call->free_user_data = free_reading;
         reading->hosts.control_sides = &call->api->control_sides;
         reading->events = json_array();
         reading->from = (uint64_t)hm_conf_integer(call->values, "from");
@@ -123,20 +123,20 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
                 : reading->from;
         reading->until = hm_now_ms() + (hm_ms)hm_conf_duration(call->values, "wait");
         reading->most = (size_t)hm_conf_integer(call->values, "max");
-        hm_http_ask(call, &HM_MSG(members_query, .all = true), 0);
+        hm_http_query(call, &HM_MSG(members_query, .all = true), 0);
     } else if (!reading->knows_members) {
         if (!hm_http_refused(call, reply, HM_MSG_members_reply)) {
             hm_event_hosts_note_members(&reading->hosts, &reply->members_reply);
             reading->knows_members = true;
-            ask_page(call, reading);
+            request_page(call, reading);
         }
     } else if (!hm_http_refused(call, reply, HM_MSG_events_reply)) {
-        if (take_page(call, reading, &reply->events_reply)) {
+        if (add_page(call, reading, &reply->events_reply)) {
             hm_http_respond(call, 200,
                             json_pack("{s:O, s:I, s:b}", "events", reading->events, "next",
                                       (json_int_t)reading->next, "gap", reading->gap));
         } else {
-            ask_page(call, reading);
+            request_page(call, reading);
         }
     }
 }

@@ -28,9 +28,9 @@ struct client {
 };
 
 /* A question that was sent to the node and is unanswered. */
-struct asked {
+struct requested {
     uint64_t number;
-    void (*take)(void *user, const struct hm_reply *reply);
+    void (*deliver)(void *user, const struct hm_reply *reply);
     void *user;
     struct client client;
 };
@@ -48,8 +48,8 @@ struct http {
     struct hm_http_api api;
     struct hm_http_server *server; /* NULL in the simulator */
     struct hm_addr listens;
-    struct asked *asked;
-    size_t asked_count;
+    struct requested *requested;
+    size_t queried_count;
     unsigned unanswered; /* includes queries of disconnected clients */
     struct waiting *waiting;
     size_t waiting_count;
@@ -71,7 +71,7 @@ static void wake_by(struct hm_module_ctx *ctx, hm_ms at)
     }
 }
 
-static const struct hm_module_record *own_host(struct hm_module_ctx *ctx)
+static const struct hm_module_record *local_host_record(struct hm_module_ctx *ctx)
 {
     struct hm_id own = hm_module_node_id(ctx);
     struct hm_name scope = hm_name_of(HM_SCOPE_HOSTS);
@@ -93,11 +93,11 @@ static bool has_left(struct client *client, hm_ms now)
 static bool release_left(struct http *http, hm_ms now)
 {
     struct hm_reply none = {.status = HM_TIMEOUT};
-    for (size_t i = http->asked_count; i > 0; i--) {
-        struct asked one = http->asked[i - 1];
-        if (has_left(&http->asked[i - 1].client, now)) {
-            http->asked[i - 1] = http->asked[--http->asked_count];
-            one.take(one.user, &none);
+    for (size_t i = http->queried_count; i > 0; i--) {
+        struct requested one = http->requested[i - 1];
+        if (has_left(&http->requested[i - 1].client, now)) {
+            http->requested[i - 1] = http->requested[--http->queried_count];
+            one.deliver(one.user, &none);
         }
     }
     for (size_t i = 0; i < http->waiting_count; i++) {
@@ -105,7 +105,7 @@ static bool release_left(struct http *http, hm_ms now)
             http->waiting[i].until = now;
         }
     }
-    return http->asked_count || http->waiting_count;
+    return http->queried_count || http->waiting_count;
 }
 
 /* Ends the waits whose index is reached or whose time is over, and sets the next tick for the
@@ -113,7 +113,7 @@ static bool release_left(struct http *http, hm_ms now)
 static void release_waiting(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
-    const struct hm_module_record *host = own_host(ctx);
+    const struct hm_module_record *host = local_host_record(ctx);
     hm_ms now = hm_module_now(ctx);
     hm_ms next = HM_NEVER;
     for (size_t i = http->waiting_count; i > 0; i--) {
@@ -122,7 +122,7 @@ static void release_waiting(struct hm_module_ctx *ctx)
                                       : host && host->index >= one.wait.index;
         if (there || now >= one.until) {
             http->waiting[i - 1] = http->waiting[--http->waiting_count];
-            one.wait.take(one.wait.user, &(struct hm_reply){.status = HM_OK});
+            one.wait.deliver(one.wait.user, &(struct hm_reply){.status = HM_OK});
         } else if (one.until < next) {
             next = one.until;
         }
@@ -132,24 +132,25 @@ static void release_waiting(struct hm_module_ctx *ctx)
 
 /* Returns true if each name is directly below a zone of the cluster, and is not itself a zone.
  * Otherwise rejects the query. */
-static bool are_in_zones(struct hm_module_ctx *ctx, const struct hm_http_question *question)
+static bool are_in_zones(struct hm_module_ctx *ctx, const struct hm_http_node_request *request)
 {
     const struct hm_records *records = hm_module_records(ctx);
     struct hm_name scope = hm_name_of(HM_SCOPE_ZONES);
-    for (size_t at = 0; at < question->sites.size;) {
-        const char *site = (const char *)question->sites.data + at;
+    for (size_t at = 0; at < request->sites.size;) {
+        const char *site = (const char *)request->sites.data + at;
         const char *zone = strchr(site, '.') + 1;
         if (!hm_module_find_record(records, &scope, hm_bytes_of_text(zone)) ||
             hm_module_find_record(records, &scope, hm_bytes_of_text(site))) {
             HM_LOCAL(hm_buf, why);
-            bool known = own_host(ctx) != NULL; /* else this node may not know the zones yet */
+            bool known =
+                local_host_record(ctx) != NULL; /* else this node may not know the zones yet */
             hm_buf_printf(&why,
                           "virtual host %s is not the service's own name in a cluster zone, so it "
                           "must be listed in the token's scopes%s",
                           site, known ? "" : " (or this node has not loaded the zones yet)");
-            question->take(question->user,
-                           &(struct hm_reply){.status = known ? HM_DENIED : HM_NOT_READY,
-                                              .reason = hm_buf_view(&why)});
+            request->deliver(request->user,
+                             &(struct hm_reply){.status = known ? HM_DENIED : HM_NOT_READY,
+                                                .reason = hm_buf_view(&why)});
             return false;
         }
         at += strlen(site) + 1;
@@ -158,7 +159,7 @@ static bool are_in_zones(struct hm_module_ctx *ctx, const struct hm_http_questio
 }
 
 struct covered {
-    const struct hm_http_question *question;
+    const struct hm_http_node_request *question;
     struct hm_name service; /* the last one: an instance comes once for each address */
     uint16_t port;
     unsigned count;
@@ -168,24 +169,24 @@ struct covered {
 static void count_covered(void *context, const struct hm_module_instance *instance)
 {
     struct covered *covered = context;
-    const struct hm_http_question *question = covered->question;
+    const struct hm_http_node_request *request = covered->question;
     uint16_t port = instance->addr->port;
     bool again = covered->port == port && hm_name_equal(&covered->service, instance->service);
     covered->service = *instance->service;
     covered->port = port;
-    covered->count += !again && hm_http_grant_covers(question->grant, instance->service->text);
-    covered->there = covered->there || (port == question->port &&
-                                        hm_name_equal(&question->announces, instance->service));
+    covered->count += !again && hm_http_grant_covers(request->grant, instance->service->text);
+    covered->there = covered->there || (port == request->port &&
+                                        hm_name_equal(&request->announces, instance->service));
 }
 
 /* Returns true if the token's quota allows another service on this host. Otherwise rejects the
  * query. */
-static bool has_room(struct hm_module_ctx *ctx, const struct hm_http_question *question)
+static bool has_room(struct hm_module_ctx *ctx, const struct hm_http_node_request *request)
 {
-    struct covered covered = {.question = question};
+    struct covered covered = {.question = request};
     struct hm_id own = hm_module_node_id(ctx);
     const struct hm_module_member *member = hm_module_find_member(ctx, &own);
-    if (question->grant && member) {
+    if (request->grant && member) {
         hm_module_host_instances(ctx, &member->name, count_covered, &covered);
     }
     if (covered.there || covered.count < HM_HTTP_SCOPED_SERVICES_MAX) {
@@ -196,49 +197,49 @@ static bool has_room(struct hm_module_ctx *ctx, const struct hm_http_question *q
                   "this host has reached the limit of %u services for this token's scope; "
                   "deregister unused services",
                   HM_HTTP_SCOPED_SERVICES_MAX);
-    question->take(question->user,
-                   &(struct hm_reply){.status = HM_FULL, .reason = hm_buf_view(&why)});
+    request->deliver(request->user,
+                     &(struct hm_reply){.status = HM_FULL, .reason = hm_buf_view(&why)});
     return false;
 }
 
 /* ---- called in the node's thread; `ctx` NULL: the node has ended ---- */
 
-static void ask_node(struct hm_module_ctx *ctx, void *argument)
+static void query_node(struct hm_module_ctx *ctx, void *argument)
 {
-    struct hm_http_question *question = argument;
-    if (ctx && question->request) {
+    struct hm_http_node_request *request = argument;
+    if (ctx && request->request) {
         wake_by(ctx, hm_module_now(ctx) + LEFT_MS);
     }
-    if (ctx && are_in_zones(ctx, question) && has_room(ctx, question)) {
+    if (ctx && are_in_zones(ctx, request) && has_room(ctx, request)) {
         struct http *http = hm_module_state(ctx);
-        struct hm_outgoing_request ask = {.role = question->role.text,
-                                          .number = question->number,
-                                          .body = hm_buf_view(&question->body),
-                                          .timeout_ms = question->timeout_ms};
+        struct hm_outgoing_request parameters = {.role = request->role.text,
+                                                 .number = request->number,
+                                                 .body = hm_buf_view(&request->body),
+                                                 .timeout_ms = request->timeout_ms};
         uint64_t number = 0;
-        unsigned most = HM_MODULE_REQUESTS_MAX / 8 * (8 - question->spared_eighths);
+        unsigned most = HM_MODULE_REQUESTS_MAX / 8 * (8 - request->spared_eighths);
         HM_LOCAL(hm_buf, said);
         enum hm_status status = HM_FULL;
         if (http->unanswered >= most) {
             hm_buf_append_text(&said, "too many concurrent requests; try again");
-        } else if (question->run) {
-            status = question->run(ctx, question->user, &said, &number);
+        } else if (request->run) {
+            status = request->run(ctx, request->user, &said, &number);
         } else {
-            status = hm_module_request(ctx, &ask, &number);
+            status = hm_module_request(ctx, &parameters, &number);
         }
         if (status == HM_OK && number) {
             http->unanswered++;
-            HM_APPEND(http->asked, http->asked_count) =
-                (struct asked){number, question->take, question->user, {question->request, 0}};
+            HM_APPEND(http->requested, http->queried_count) =
+                (struct requested){number, request->deliver, request->user, {request->request, 0}};
         } else {
             struct hm_reply reply = {.status = status, .reason = hm_buf_view(&said)};
             if (status == HM_OK) {
                 reply = (struct hm_reply){.body = hm_buf_view(&said)};
             }
-            question->take(question->user, &reply);
+            request->deliver(request->user, &reply);
         }
     }
-    hm_http_question_free(question);
+    hm_http_node_request_free(request);
 }
 
 static void add_waiting(struct hm_module_ctx *ctx, void *argument)
@@ -264,7 +265,7 @@ static void log_change(struct hm_module_ctx *ctx, void *argument)
     hm_free(line);
 }
 
-static const struct hm_http_node node_functions = {ask_node, add_waiting, log_change};
+static const struct hm_http_node node_functions = {query_node, add_waiting, log_change};
 
 /* ---- events of the node ---- */
 
@@ -272,11 +273,12 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 {
     struct http *http = hm_module_state(ctx);
     http->unanswered--;
-    struct asked *found = HM_FIND(http->asked, http->asked_count, asked, asked->number == number);
+    struct requested *found =
+        HM_FIND(http->requested, http->queried_count, requested, requested->number == number);
     if (found) {
-        struct asked asked = *found;
-        *found = http->asked[--http->asked_count];
-        asked.take(asked.user, reply);
+        struct requested requested = *found;
+        *found = http->requested[--http->queried_count];
+        requested.deliver(requested.user, reply);
     }
 }
 
@@ -468,7 +470,7 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_http_api_fini(&http->api);
     hm_http_role_routes_free(http->api.routes);
     hm_http_permissions_free(http->settings.rights);
-    hm_free(http->asked);
+    hm_free(http->requested);
     hm_free(http->waiting);
 }
 

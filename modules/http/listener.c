@@ -10,7 +10,8 @@
 
 #define BACKLOG 4096 /* the kernel's default limit */
 
-static void explain(const struct hm_addr *addr, const char *key, int code, struct hm_buf *error)
+static void explain_error(const struct hm_addr *addr, const char *key, int code,
+                          struct hm_buf *error)
 {
     hm_buf_printf(error, "%s: TCP %s ", key, HM_ADDR_TEXT(addr));
     if (code == EADDRINUSE) {
@@ -42,7 +43,7 @@ int hm_http_listen(struct hm_addr *addr, const char *key, struct hm_buf *error)
         addr->port = hm_socket_addr(&at).port;
         return fd;
     }
-    explain(addr, key, errno, error);
+    explain_error(addr, key, errno, error);
     hm_close(fd);
     return -1;
 }

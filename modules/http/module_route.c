@@ -72,11 +72,11 @@ static void send_to_log(struct hm_http_call *call, const struct hm_http_message 
     }
     *sent = hm_arena_copy(&call->arena, hm_buf_view(&message->body));
     call->own = sent;
-    hm_http_ask(call,
-                route->path->destination == HM_HTTP_TO_LOG_WRITE
-                    ? &HM_MSG(log_write, .name = log, .data = *sent)
-                    : &HM_MSG(log_query, .name = log, .data = *sent),
-                message->wait_ms);
+    hm_http_query(call,
+                  route->path->destination == HM_HTTP_TO_LOG_WRITE
+                      ? &HM_MSG(log_write, .name = log, .data = *sent)
+                      : &HM_MSG(log_query, .name = log, .data = *sent),
+                  message->wait_ms);
 }
 
 static void send_message(struct hm_http_call *call)
@@ -97,8 +97,8 @@ static void send_message(struct hm_http_call *call)
         return;
     }
     if (path->destination == HM_HTTP_TO_ROLE) {
-        hm_http_ask_role(call, route->role.text, path->number, hm_buf_view(&message.body),
-                         message.wait_ms);
+        hm_http_query_role(call, route->role.text, path->number, hm_buf_view(&message.body),
+                           message.wait_ms);
     } else {
         send_to_log(call, &message);
     }

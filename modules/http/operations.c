@@ -9,23 +9,23 @@
 
 /* ---- building queries ---- */
 
-static struct hm_message question_of(const struct hm_http_call *call)
+static struct hm_message build_request(const struct hm_http_call *call)
 {
     const struct hm_conf_schema *parameters = &call->route->parameters;
-    struct hm_message question = *call->route->question;
+    struct hm_message request = *call->route->question;
     for (size_t i = 0; i < parameters->count; i++) {
         const char *name = parameters->keys[i].name;
         const struct hm_conf_node *value = hm_conf_get(call->values, name);
-        bool taken = !value || hm_request_builder_set(&question, name, value);
+        bool taken = !value || hm_request_builder_set(&request, name, value);
         HM_ASSERT(taken);
     }
-    return question;
+    return request;
 }
 
-static void ask_question(struct hm_http_call *call, struct hm_message question)
+static void send_request(struct hm_http_call *call, struct hm_message request)
 {
     bool waits = hm_conf_row(&call->route->parameters, "wait") != NULL;
-    hm_http_ask(call, &question, waits ? (uint32_t)hm_conf_duration(call->values, "wait") : 0);
+    hm_http_query(call, &request, waits ? (uint32_t)hm_conf_duration(call->values, "wait") : 0);
 }
 
 /* ---- building responses ---- */
@@ -33,7 +33,7 @@ static void ask_question(struct hm_http_call *call, struct hm_message question)
 void hm_http_respond_answer(struct hm_http_call *call, const struct hm_message *reply)
 {
     if (!reply) {
-        ask_question(call, question_of(call));
+        send_request(call, build_request(call));
         return;
     }
     if (!hm_http_refused(call, reply, call->route->reply)) {
@@ -50,44 +50,44 @@ static unsigned status_of_report(const struct hm_change_report *report)
 }
 
 /* A response that is delayed until the change is visible on this node. */
-struct told {
+struct reported {
     unsigned status;
     json_t *json;
 };
 
-static void free_told(void *own)
+static void free_report(void *own)
 {
-    json_decref(((struct told *)own)->json);
+    json_decref(((struct reported *)own)->json);
 }
 
 void hm_http_respond_report(struct hm_http_call *call, const struct hm_message *reply)
 {
-    struct told *told = call->own;
+    struct reported *reported = call->own;
     if (!reply) {
-        ask_question(call, question_of(call));
+        send_request(call, build_request(call));
         return;
     }
-    if (told) {
-        hm_http_respond(call, told->status, json_incref(told->json));
+    if (reported) {
+        hm_http_respond(call, reported->status, json_incref(reported->json));
         return;
     }
     if (hm_http_refused(call, reply, HM_MSG_change_report)) {
         return;
     }
     const struct hm_change_report *report = &reply->change_report;
-    call->own = told = hm_arena_alloc(&call->arena, 1, sizeof *told);
-    call->free_own = free_told;
-    told->status = status_of_report(report);
-    told->json = hm_show_json(reply);
-    if (told->status >= 400) {
+    call->own = reported = hm_arena_alloc(&call->arena, 1, sizeof *reported);
+    call->free_user_data = free_report;
+    reported->status = status_of_report(report);
+    reported->json = hm_show_json(reply);
+    if (reported->status >= 400) {
         struct hm_bytes reason =
             report->reason.size ? report->reason
                                 : hm_bytes_of_text(hm_status_text((enum hm_status)report->status));
-        json_object_set_new(told->json, "error",
+        json_object_set_new(reported->json, "error",
                             json_stringn((const char *)reason.data, reason.size));
     }
     if (report->index) {
-        hm_http_await_own(call, report->index);
+        hm_http_await_local_apply(call, report->index);
     } else {
         hm_http_respond_report(call, reply);
     }
@@ -120,7 +120,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
                reply->instances_reply.status == HM_NOT_FOUND) {
         struct hm_bytes reason = hm_arena_copy(&call->arena, reply->instances_reply.reason);
         call->own = (void *)(uintptr_t)reason.data;
-        hm_http_ask(call, &HM_MSG(instances_query), 0);
+        hm_http_query(call, &HM_MSG(instances_query), 0);
     } else {
         hm_http_respond_answer(call, reply);
     }
@@ -133,9 +133,9 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
     static const struct hm_message operation##_question = asks;                                    \
     static const struct hm_conf_key operation##_keys[] = {__VA_ARGS__};                            \
     enum { operation##_answer = HM_MSG_##answers };
-#define HM_WORD(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
-#define HM_OPTION(name, letter, value, type, help, ...) HM_WORD(name, type, help, __VA_ARGS__)
-#define HM_QUERY HM_WORD
+#define HM_ARGUMENT(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
+#define HM_OPTION(name, letter, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
+#define HM_QUERY HM_ARGUMENT
 #define HM_COMMAND(...)
 #define HM_ROUTE(operation, name_, method_, path_, right_, handle_, help_, example_, answer_, ...) \
     const struct hm_http_route hm_http_##name_ = {                                                 \

@@ -194,7 +194,7 @@ bool hm_http_permissions_find(const struct hm_http_permissions *rights, struct h
     return found;
 }
 
-static bool covers(const struct hm_http_grant *grant, const char *subject, bool site)
+static bool grant_covers(const struct hm_http_grant *grant, const char *subject, bool site)
 {
     size_t subject_size = strlen(subject);
     for (const char *at = grant->scope; *at;) {
@@ -219,10 +219,10 @@ static bool covers(const struct hm_http_grant *grant, const char *subject, bool 
 
 bool hm_http_grant_covers(const struct hm_http_grant *grant, const char *subject)
 {
-    return subject ? covers(grant, subject, false) : !*grant->scope;
+    return subject ? grant_covers(grant, subject, false) : !*grant->scope;
 }
 
 bool hm_http_grant_covers_site(const struct hm_http_grant *grant, const char *site)
 {
-    return covers(grant, site, true);
+    return grant_covers(grant, site, true);
 }

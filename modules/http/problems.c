@@ -20,15 +20,15 @@ static void get_problems(struct hm_http_call *call, const struct hm_message *rep
         struct hm_cluster_survey *survey = hm_arena_alloc(&call->arena, 1, sizeof *survey);
         survey->modules = &call->api->control_sides;
         call->own = survey;
-        call->free_own = free_survey;
+        call->free_user_data = free_survey;
     }
     if (!hm_cluster_survey_next_query(call->own, &query)) {
         hm_http_respond(call, 200, hm_cluster_problems_list(call->own, hm_wall_ms()));
-    } else if (query.kind == HM_MSG_role_ask) {
-        hm_http_ask_role(call, query.role_ask.role.text, query.role_ask.number, query.role_ask.body,
-                         0);
+    } else if (query.kind == HM_MSG_role_call) {
+        hm_http_query_role(call, query.role_call.role.text, query.role_call.number,
+                           query.role_call.body, 0);
     } else {
-        hm_http_ask(call, &query, 0);
+        hm_http_query(call, &query, 0);
     }
 }
 

@@ -11,9 +11,9 @@
 #include <stdio.h>
 
 /* Added to the time for which the node itself waits for other nodes. */
-#define PATIENCE_MS 2000u
+#define EXTRA_WAIT_MS 2000u
 
-#define OWN_MS 1000u /* time for a change to come back to this node as an event */
+#define LOCAL_APPLY_MS 1000u /* time for a change to come back to this node as an event */
 
 #define SENT_BYTES_MAX 256u /* limit for a path in the log */
 
@@ -30,20 +30,20 @@ static bool is_probe(const struct hm_http_route *route)
 
 /* ---- queries to the node ---- */
 
-static void post(const struct hm_http_api *api, void (*run)(struct hm_module_ctx *, void *),
-                 void *argument)
+static void post_to_node(const struct hm_http_api *api, void (*run)(struct hm_module_ctx *, void *),
+                         void *argument)
 {
     bool posted = api->post(api->ctx, run, argument);
     HM_ASSERT(posted); /* the simulator has no server */
 }
 
-static void ask_node(struct hm_http_api *api, const struct hm_http_question *asked,
-                     uint32_t wait_ms)
+static void query_node(struct hm_http_api *api, const struct hm_http_node_request *requested,
+                       uint32_t wait_ms)
 {
-    struct hm_http_question *question = hm_alloc(1, sizeof *question);
-    *question = *asked;
-    question->timeout_ms = HM_HTTP_WAIT_MS + wait_ms + PATIENCE_MS;
-    post(api, api->node->ask, question);
+    struct hm_http_node_request *request = hm_alloc(1, sizeof *request);
+    *request = *requested;
+    request->timeout_ms = HM_HTTP_WAIT_MS + wait_ms + EXTRA_WAIT_MS;
+    post_to_node(api, api->node->ask, request);
 }
 
 static void drop_body(struct hm_http_api *api, struct hm_buf *body)
@@ -54,7 +54,7 @@ static void drop_body(struct hm_http_api *api, struct hm_buf *body)
 
 /* Stores a reply; runs on the node's thread. The total size of unprocessed replies is limited,
  * because the node can reply faster than the HTTP thread can produce JSON. */
-static void take_reply(void *user, const struct hm_reply *reply)
+static void store_reply(void *user, const struct hm_reply *reply)
 {
     struct hm_http_call *call = user;
     struct hm_reply busy = {
@@ -74,91 +74,92 @@ static void take_reply(void *user, const struct hm_reply *reply)
 }
 
 /* Builds the query for a call. A change is completed and logged even if its client disconnects. */
-static struct hm_http_question question_of(struct hm_http_call *call)
+static struct hm_http_node_request build_request(struct hm_http_call *call)
 {
-    call->asked = true;
-    struct hm_http_question question = {.take = take_reply,
-                                        .user = call,
-                                        .request = is_change(call->route) ? NULL : call->request,
-                                        .sites = call->sites,
-                                        .grant = call->port ? call->grant : NULL,
-                                        .announces = call->announces,
-                                        .port = call->port,
-                                        .spared_eighths = is_probe(call->route)    ? 0
-                                                          : is_change(call->route) ? 1
-                                                                                   : 2};
+    call->requested = true;
+    struct hm_http_node_request request = {.deliver = store_reply,
+                                           .user = call,
+                                           .request = is_change(call->route) ? NULL : call->request,
+                                           .sites = call->sites,
+                                           .grant = call->port ? call->grant : NULL,
+                                           .announces = call->announces,
+                                           .port = call->port,
+                                           .spared_eighths = is_probe(call->route)    ? 0
+                                                             : is_change(call->route) ? 1
+                                                                                      : 2};
     call->sites = (struct hm_buf){0};
     call->port = 0;
-    return question;
+    return request;
 }
 
-void hm_http_ask(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms)
+void hm_http_query(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms)
 {
-    struct hm_http_question question = question_of(call);
+    struct hm_http_node_request request = build_request(call);
     call->wants_data = message->kind == HM_MSG_log_query || message->kind == HM_MSG_log_write;
-    hm_message_encode(&question.body, message);
-    ask_node(call->api, &question, wait_ms);
+    hm_message_encode(&request.body, message);
+    query_node(call->api, &request, wait_ms);
 }
 
-void hm_http_ask_for(struct hm_http_api *api, const char *role, uint32_t number,
-                     struct hm_bytes body, uint32_t wait_ms,
-                     void (*take)(void *user, const struct hm_reply *reply), void *user)
+void hm_http_query_detached(struct hm_http_api *api, const char *role, uint32_t number,
+                            struct hm_bytes body, uint32_t wait_ms,
+                            void (*take)(void *user, const struct hm_reply *reply), void *user)
 {
-    struct hm_http_question question = {
-        .take = take, .user = user, .role = hm_name_of(role), .number = number};
-    hm_buf_append(&question.body, body.data, body.size);
-    ask_node(api, &question, wait_ms);
+    struct hm_http_node_request request = {
+        .deliver = take, .user = user, .role = hm_name_of(role), .number = number};
+    hm_buf_append(&request.body, body.data, body.size);
+    query_node(api, &request, wait_ms);
 }
 
-void hm_http_ask_role(struct hm_http_call *call, const char *role, uint32_t number,
-                      struct hm_bytes body, uint32_t wait_ms)
+void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t number,
+                        struct hm_bytes body, uint32_t wait_ms)
 {
-    struct hm_http_question question = question_of(call);
-    question.role = hm_name_of(role);
-    question.number = number;
-    question.spared_eighths +=
-        question.spared_eighths == 2; /* a role may wait for a version, or run a long query */
-    hm_buf_append(&question.body, body.data, body.size);
+    struct hm_http_node_request request = build_request(call);
+    request.role = hm_name_of(role);
+    request.number = number;
+    request.spared_eighths +=
+        request.spared_eighths == 2; /* a role may wait for a version, or run a long query */
+    hm_buf_append(&request.body, body.data, body.size);
     call->wants_data = true;
-    ask_node(call->api, &question, wait_ms);
+    query_node(call->api, &request, wait_ms);
 }
 
 void hm_http_run(struct hm_http_call *call,
                  enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
                                        struct hm_buf *said, uint64_t *write))
 {
-    struct hm_http_question question = question_of(call);
-    question.run = run;
+    struct hm_http_node_request request = build_request(call);
+    request.run = run;
     call->wants_data = true;
-    ask_node(call->api, &question, 0);
+    query_node(call->api, &request, 0);
 }
 
-static void await(struct hm_http_call *call, const struct hm_http_wait *asked)
+static void start_waiting(struct hm_http_call *call, const struct hm_http_wait *requested)
 {
     struct hm_http_wait *wait = hm_alloc(1, sizeof *wait);
-    *wait = *asked;
-    wait->take = take_reply;
+    *wait = *requested;
+    wait->deliver = store_reply;
     wait->user = call;
-    call->asked = true;
+    call->requested = true;
     call->wants_data = true;
-    post(call->api, call->api->node->await, wait);
+    post_to_node(call->api, call->api->node->await, wait);
 }
 
-void hm_http_await_own(struct hm_http_call *call, uint64_t index)
+void hm_http_await_local_apply(struct hm_http_call *call, uint64_t index)
 {
-    await(call, &(struct hm_http_wait){.index = index, .timeout_ms = OWN_MS});
+    start_waiting(call, &(struct hm_http_wait){.index = index, .timeout_ms = LOCAL_APPLY_MS});
 }
 
 void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, uint64_t index,
                    uint32_t wait_ms)
 {
-    await(call,
-          &(struct hm_http_wait){
-              .watched = watched, .index = index, .timeout_ms = wait_ms, .request = call->request});
+    start_waiting(call, &(struct hm_http_wait){.watched = watched,
+                                               .index = index,
+                                               .timeout_ms = wait_ms,
+                                               .request = call->request});
 }
 
 /* Moves the content of `bytes` into a newly allocated buffer. */
-static struct hm_buf *moved(struct hm_buf *bytes)
+static struct hm_buf *move_buffer(struct hm_buf *bytes)
 {
     struct hm_buf *copy = hm_alloc(1, sizeof *copy);
     *copy = *bytes;
@@ -166,25 +167,25 @@ static struct hm_buf *moved(struct hm_buf *bytes)
     return copy;
 }
 
-void hm_http_question_free(struct hm_http_question *question)
+void hm_http_node_request_free(struct hm_http_node_request *request)
 {
-    hm_buf_fini(&question->body);
-    hm_buf_fini(&question->sites);
-    hm_free(question);
+    hm_buf_fini(&request->body);
+    hm_buf_fini(&request->sites);
+    hm_free(request);
 }
 
-static void end_own(struct hm_http_call *call)
+static void free_handler_data(struct hm_http_call *call)
 {
-    if (call->own && call->free_own) {
-        call->free_own(call->own);
+    if (call->own && call->free_user_data) {
+        call->free_user_data(call->own);
     }
     call->own = NULL;
 }
 
-static void shrink(struct hm_http_call *call)
+static void shrink_call(struct hm_http_call *call)
 {
     if (!call->request->stream) { /* a stream uses `own` to its end */
-        end_own(call);
+        free_handler_data(call);
     }
     hm_conf_free(call->conf);
     call->conf = NULL;
@@ -250,12 +251,12 @@ static void log_change(const struct hm_http_call *call)
     if (call->subject) {
         put_sent(&line, "subject", call->subject, strlen(call->subject));
     }
-    post(call->api, call->api->node->log, moved(&line));
+    post_to_node(call->api, call->api->node->log, move_buffer(&line));
 }
 
 /* Sends a response. `tag`: its ETag, if the client may keep the answer; else NULL. */
-static void reply(struct hm_http_call *call, unsigned http_status, struct MHD_Response *response,
-                  const char *tag, size_t bytes)
+static void send_reply(struct hm_http_call *call, unsigned http_status,
+                       struct MHD_Response *response, const char *tag, size_t bytes)
 {
     const char *known = tag ? hm_http_header(call->request, "If-None-Match") : NULL;
     if (http_status < 300 && call->route && is_change(call->route) && !call->route->is_unaudited) {
@@ -289,7 +290,7 @@ static void reply(struct hm_http_call *call, unsigned http_status, struct MHD_Re
 void hm_http_respond_response(struct hm_http_call *call, unsigned http_status,
                               struct MHD_Response *response)
 {
-    reply(call, http_status, response, NULL, 0);
+    send_reply(call, http_status, response, NULL, 0);
 }
 
 void hm_http_respond_bytes(struct hm_http_call *call, unsigned http_status, const char *type,
@@ -305,7 +306,7 @@ void hm_http_respond_bytes(struct hm_http_call *call, unsigned http_status, cons
         hm_http_response_header(response, "ETag", tag);
         hm_http_response_header(response, "Cache-Control", "private, no-cache");
     }
-    reply(call, http_status, response, tagged ? tag : NULL, bytes);
+    send_reply(call, http_status, response, tagged ? tag : NULL, bytes);
 }
 
 void hm_http_respond(struct hm_http_call *call, unsigned http_status, json_t *json)
@@ -317,7 +318,8 @@ void hm_http_respond(struct hm_http_call *call, unsigned http_status, json_t *js
     hm_http_respond_bytes(call, http_status, hm_http_media_type(call), &body);
 }
 
-static void refuse(struct hm_http_call *call, unsigned http_status, struct hm_bytes sentence)
+static void reject_request(struct hm_http_call *call, unsigned http_status,
+                           struct hm_bytes sentence)
 {
     struct hm_buf body = {0};
     json_auto_t *json = json_object();
@@ -328,7 +330,7 @@ static void refuse(struct hm_http_call *call, unsigned http_status, struct hm_by
     if (call->challenge) {
         hm_http_response_header(response, "WWW-Authenticate", call->challenge);
     }
-    reply(call, http_status, response, NULL, 0);
+    send_reply(call, http_status, response, NULL, 0);
 }
 
 void hm_http_refuse(struct hm_http_call *call, unsigned http_status, const char *format, ...)
@@ -336,7 +338,7 @@ void hm_http_refuse(struct hm_http_call *call, unsigned http_status, const char 
     char sentence[1024];
     HM_FORMAT(sentence, format);
     hm_utf8_make_plain(sentence, strlen(sentence)); /* the text may be cut within a character */
-    refuse(call, http_status, hm_bytes_of_text(sentence));
+    reject_request(call, http_status, hm_bytes_of_text(sentence));
 }
 
 unsigned hm_http_status_of(enum hm_status status)
@@ -356,8 +358,8 @@ unsigned hm_http_status_of(enum hm_status status)
 
 void hm_http_refuse_status(struct hm_http_call *call, enum hm_status status, struct hm_bytes reason)
 {
-    refuse(call, hm_http_status_of(status),
-           reason.size ? reason : hm_bytes_of_text(hm_status_text(status)));
+    reject_request(call, hm_http_status_of(status),
+                   reason.size ? reason : hm_bytes_of_text(hm_status_text(status)));
 }
 
 bool hm_http_refused(struct hm_http_call *call, const struct hm_message *reply,
@@ -373,10 +375,10 @@ bool hm_http_refused(struct hm_http_call *call, const struct hm_message *reply,
 }
 
 bool hm_http_gets(struct hm_http_call *call, const struct hm_message *reply,
-                  const struct hm_message *question, enum hm_message_kind wanted)
+                  const struct hm_message *request, enum hm_message_kind wanted)
 {
     if (!reply) {
-        hm_http_ask(call, question, 0);
+        hm_http_query(call, request, 0);
     }
     return reply && !hm_http_refused(call, reply, wanted);
 }
@@ -390,7 +392,7 @@ static void send_shared(struct hm_http_request *request, struct hm_http_answer_s
     hm_http_reply(request, same ? 304 : 200, same ? answer->unchanged : answer->response);
 }
 
-static void follow(struct hm_http_call *call, struct hm_http_answer_shared *answer)
+static void follow_shared_answer(struct hm_http_call *call, struct hm_http_answer_shared *answer)
 {
     call->follows = answer;
     answer->users++;
@@ -403,7 +405,7 @@ static void follow(struct hm_http_call *call, struct hm_http_answer_shared *answ
 static void run_handler(struct hm_http_call *call, const struct hm_message *reply)
 {
     call->route->handle(call, reply);
-    HM_ASSERT(call->asked || call->request->replied);
+    HM_ASSERT(call->requested || call->request->replied);
 }
 
 /* Finds the route, or refuses the request. */
@@ -440,7 +442,7 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
 
 /* Parses the target, finds its route, and checks the client's permission. Returns false after
  * sending a response. */
-static bool admit(struct hm_http_call *call, struct hm_http_target *target)
+static bool admit_request(struct hm_http_call *call, struct hm_http_target *target)
 {
     const char *text = call->request->target;
     const struct hm_http_extension *extension = hm_http_extension_for(call->api, text);
@@ -454,12 +456,12 @@ static bool admit(struct hm_http_call *call, struct hm_http_target *target)
     return find_route(call, target) && hm_http_is_allowed(call, call->route->right);
 }
 
-static void dispatch(struct hm_http_call *call, bool shares)
+static void dispatch_request(struct hm_http_call *call, bool shares)
 {
     struct hm_http_request *request = call->request;
     struct hm_http_target target;
     HM_LOCAL(hm_buf, why);
-    if (admit(call, &target)) {
+    if (admit_request(call, &target)) {
         struct hm_bytes body = hm_http_reads(request->method) || call->route->raw
                                    ? (struct hm_bytes){0}
                                    : hm_buf_view(&request->body);
@@ -501,7 +503,7 @@ void hm_http_api_check_head(void *context, struct hm_http_request *request)
     struct hm_http_target target;
     hm_http_identify(context, request, &grant, &by_cookie);
     struct hm_http_call *call = begin_call(context, request, &grant, by_cookie);
-    (void)admit(call, &target);
+    (void)admit_request(call, &target);
     if (!request->replied) {
         hm_http_api_end(context, request);
         request->user = NULL;
@@ -523,10 +525,10 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
         watch = extension->watch_of(api->extension_state, request->target, shares);
     }
     hm_http_identify(api, request, &grant, &by_cookie);
-    const char *stranger = hm_http_find_untrusted(api, request);
-    bool blocks = watch.above && !stranger && grant.right >= HM_HTTP_READ &&
+    const char *unknown_peer = hm_http_find_untrusted(api, request);
+    bool blocks = watch.above && !unknown_peer && grant.right >= HM_HTTP_READ &&
                   atomic_load(watch.index) <= watch.above;
-    if (shares && !stranger && !blocks) {
+    if (shares && !unknown_peer && !blocks) {
         answer =
             hm_http_shared_find(&api->shared[known], atomic_load(&api->changes), request->target);
         if (answer && answer->right > grant.right) {
@@ -548,15 +550,15 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
         call->begins_again = true; /* it is processed from the start then */
         hm_http_await(call, watch.index, watch.above, watch.wait_ms);
     } else if (answer) {
-        follow(call, answer);
-    } else if (stranger) {
-        hm_http_refuse(call, 403, "%s", stranger);
+        follow_shared_answer(call, answer);
+    } else if (unknown_peer) {
+        hm_http_refuse(call, 403, "%s", unknown_peer);
     } else if (version && !known) {
         hm_http_refuse(call, 406,
                        "unsupported API version; accept " HM_HTTP_MEDIA_TYPE
                        " or application/json");
     } else {
-        dispatch(call, shares);
+        dispatch_request(call, shares);
     }
 }
 
@@ -590,7 +592,7 @@ static void go_on(struct hm_http_call *call)
     struct hm_buf said = call->body; /* do not hold it while the next query is pending */
     struct hm_bytes body = hm_buf_view(&said);
     call->body = (struct hm_buf){0};
-    call->asked = false;
+    call->requested = false;
     if (call->status != HM_OK || call->wants_data || body.size == 0) {
         reply = HM_MSG(answer, .status = (uint16_t)call->status,
                        .reason = hm_buf_view(&call->reason), .index = call->index, .data = body);
@@ -625,14 +627,14 @@ void hm_http_api_serve(void *context, struct hm_http_request *request)
         if (answer->response) {
             send_shared(request, answer);
         } else {
-            dispatch(call, false);
+            dispatch_request(call, false);
         }
         hm_http_shared_drop(answer);
     } else {
         go_on(call);
     }
     if (request->replied && request->user) {
-        shrink(request->user); /* a client may take long to read the answer */
+        shrink_call(request->user); /* a client may take long to read the answer */
     }
 }
 
@@ -650,8 +652,8 @@ void hm_http_api_end(void *, struct hm_http_request *request)
         }
         hm_http_shared_drop(call->follows);
     }
-    end_own(call);
-    shrink(call);
+    free_handler_data(call);
+    shrink_call(call);
     drop_body(call->api, &call->body);
     hm_buf_fini(&call->sites);
     hm_free(call);

@@ -2,7 +2,7 @@
  *
  * A handler runs on the HTTP thread: first with `reply` NULL, then once with the node's reply to
  * each
- * hm_http_ask. Each invocation must do exactly one thing: query the node, respond, or reject. */
+ * hm_http_query. Each invocation must do exactly one thing: query the node, respond, or reject. */
 #pragma once
 
 #include "core/conf/parser.h"
@@ -21,9 +21,9 @@
 struct hm_http_call;
 
 /* A message of docs/internals/protocol.md to the node, or one to a role. */
-struct hm_http_question {
+struct hm_http_node_request {
     /* Called in the node's thread with the answer, which is copied. */
-    void (*take)(void *user, const struct hm_reply *reply);
+    void (*deliver)(void *user, const struct hm_reply *reply);
     void *user;
     /* If set, runs on the node's thread instead of a query to a role. If it sets `write` to a
      * write id (hm_module_write), that write's result is the reply. Otherwise the reply is the
@@ -51,19 +51,19 @@ struct hm_http_question {
 
 /* Calls `take` as soon as a value is reached, and after `timeout_ms` in any case. */
 struct hm_http_wait {
-    void (*take)(void *user, const struct hm_reply *reply); /* in the node's thread */
+    void (*deliver)(void *user, const struct hm_reply *reply); /* in the node's thread */
     void *user;
     const _Atomic uint64_t *watched; /* waits until this is above `index` */
     /* Without `watched`: waits until this node knows the state of its own host at `index`. */
     uint64_t index;
     uint32_t timeout_ms;
-    const struct hm_http_request *request; /* as in struct hm_http_question */
+    const struct hm_http_request *request; /* as in struct hm_http_node_request */
 };
 
 /* Functions that the HTTP thread posts to the node's thread (hm_module_post). Each frees its
  * argument. `ctx` is NULL if the node has stopped. */
 struct hm_http_node {
-    void (*ask)(struct hm_module_ctx *ctx, void *question); /* a struct hm_http_question */
+    void (*ask)(struct hm_module_ctx *ctx, void *question); /* a struct hm_http_node_request */
     void (*await)(struct hm_module_ctx *ctx, void *wait);   /* a struct hm_http_wait */
     /* Writes an audit log line. `line` is a struct hm_buf. */
     void (*log)(struct hm_module_ctx *ctx, void *line);
@@ -76,10 +76,10 @@ struct hm_http_call {
     struct hm_http_request *request;
     const struct hm_http_route *route;
     const struct hm_conf_node
-        *values;                 /* the route's parameters: hm_conf_text(call->values, "name") */
-    struct hm_arena arena;       /* memory for the handler, until it has answered */
-    void *own;                   /* data of the handler, NULL at first */
-    void (*free_own)(void *own); /* frees `own` at the end; NULL: it is in `arena` */
+        *values;           /* the route's parameters: hm_conf_text(call->values, "name") */
+    struct hm_arena arena; /* memory for the handler, until it has answered */
+    void *own;             /* data of the handler, NULL at first */
+    void (*free_user_data)(void *own); /* frees `own` at the end; NULL: it is in `arena` */
     const struct hm_http_grant *grant; /* what the client may do; in `arena` */
     /* The following fields are for request_context.c and authorization.c. */
     struct hm_conf *conf;
@@ -96,7 +96,7 @@ struct hm_http_call {
     struct hm_http_answer_shared *leads;   /* the shared response that this request produces */
     struct hm_http_answer_shared *follows; /* the shared response that this request waits for */
     struct hm_http_call *next;             /* next request that waits for the same answer */
-    bool asked;
+    bool requested;
     bool wants_data; /* the reply is opaque role data, not a message */
     enum hm_status status;
     uint64_t index;
@@ -109,12 +109,12 @@ struct hm_http_call {
 /* Sends `message` to the node, and calls the handler again with the reply. A reply without data
  * arrives as an `answer` message with a status and a reason; see hm_http_refused. `wait_ms` is
  * how long the node may wait for other nodes. */
-void hm_http_ask(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms);
+void hm_http_query(struct hm_http_call *call, const struct hm_message *message, uint32_t wait_ms);
 /* Sends a message to a role. The reply is a message `answer`, with the role's answer in `data`. */
-void hm_http_ask_role(struct hm_http_call *call, const char *role, uint32_t number,
-                      struct hm_bytes body, uint32_t wait_ms);
+void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t number,
+                        struct hm_bytes body, uint32_t wait_ms);
 
-/* Runs a function in the node's thread: see struct hm_http_question. The reply is a message
+/* Runs a function in the node's thread: see struct hm_http_node_request. The reply is a message
  * `answer`. */
 void hm_http_run(struct hm_http_call *call,
                  enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
@@ -122,13 +122,13 @@ void hm_http_run(struct hm_http_call *call,
 
 /* Sends a query that belongs to no HTTP request. `take` is called on the node's thread. An empty
  * `role` addresses the node itself. */
-void hm_http_ask_for(struct hm_http_api *api, const char *role, uint32_t number,
-                     struct hm_bytes body, uint32_t wait_ms,
-                     void (*take)(void *user, const struct hm_reply *reply), void *user);
+void hm_http_query_detached(struct hm_http_api *api, const char *role, uint32_t number,
+                            struct hm_bytes body, uint32_t wait_ms,
+                            void (*take)(void *user, const struct hm_reply *reply), void *user);
 
 /* Calls the handler again once this node has applied its own host's change at `index`, or after
  * one second. This lets a client read its own writes. */
-void hm_http_await_own(struct hm_http_call *call, uint64_t index);
+void hm_http_await_local_apply(struct hm_http_call *call, uint64_t index);
 
 /* Calls the handler again when `watched` is above `index`, or after `wait_ms`. */
 void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, uint64_t index,
@@ -164,7 +164,7 @@ unsigned hm_http_status_of(enum hm_status status);
 
 /* ---- for the node's side ---- */
 
-void hm_http_question_free(struct hm_http_question *question);
+void hm_http_node_request_free(struct hm_http_node_request *question);
 
 /* ---- authorization.c ---- */
 

@@ -12,8 +12,8 @@ enum part { PATH, QUERY, REMARK };
 
 /* Decodes a part of the target. NULL: the text contains control characters, or is no UTF-8; in a
  * remark such bytes become question marks. */
-static const char *decode(const char *text, size_t size, enum part part, struct hm_arena *arena,
-                          struct hm_buf *why)
+static const char *percent_decode(const char *text, size_t size, enum part part,
+                                  struct hm_arena *arena, struct hm_buf *why)
 {
     char *out = hm_arena_alloc(arena, size + 1, 1);
     size_t count = 0;
@@ -60,11 +60,11 @@ static bool read_argument(const char *text, size_t size, const char *const *rema
         return false;
     }
     struct hm_http_argument *argument = &out->arguments[out->argument_count++];
-    argument->name = decode(text, name_size, QUERY, arena, why);
+    argument->name = percent_decode(text, name_size, QUERY, arena, why);
     enum part part = argument->name && is_listed(remarks, argument->name) ? REMARK : QUERY;
     argument->value = !argument->name ? NULL
-                      : equals        ? decode(equals + 1, size - name_size - 1, part, arena, why)
-                                      : "";
+                      : equals ? percent_decode(equals + 1, size - name_size - 1, part, arena, why)
+                               : "";
     return argument->value != NULL;
 }
 
@@ -90,7 +90,7 @@ bool hm_http_target_read(const char *target, const struct hm_http_target_syntax 
             hm_buf_printf(why, "the URL path has more than %u segments", HM_HTTP_SEGMENTS_MAX);
             return false;
         }
-        if (!(out->segments[out->segment_count++] = decode(at, size, PATH, arena, why))) {
+        if (!(out->segments[out->segment_count++] = percent_decode(at, size, PATH, arena, why))) {
             return false;
         }
         at += size;
@@ -120,7 +120,7 @@ char *hm_http_target_cut(char *target, const char *name)
             HM_LOCAL(hm_arena, arena);
             HM_LOCAL(hm_buf, why);
             const char *text =
-                decode(at + 2 + name_size, size - name_size - 2, QUERY, &arena, &why);
+                percent_decode(at + 2 + name_size, size - name_size - 2, QUERY, &arena, &why);
             hm_free(value);
             value = text ? hm_copy_text(text) : NULL;
         } else {

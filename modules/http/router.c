@@ -15,7 +15,7 @@
 /* ---- which route ---- */
 
 /* The next part of a pattern; "" at the end. */
-static struct hm_bytes next_part(const char **at)
+static struct hm_bytes next_segment(const char **at)
 {
     *at += **at == '/';
     struct hm_bytes part = {(const uint8_t *)*at, strcspn(*at, "/")};
@@ -28,16 +28,16 @@ static bool is_parameter(struct hm_bytes part)
     return part.size > 2 && part.data[0] == '{';
 }
 
-static bool fits(const struct hm_http_route *route, const struct hm_http_target *target)
+static bool route_matches(const struct hm_http_route *route, const struct hm_http_target *target)
 {
     const char *at = route->path;
     for (size_t i = 0; i < target->segment_count; i++) {
-        struct hm_bytes part = next_part(&at);
+        struct hm_bytes part = next_segment(&at);
         if (part.size == 0 || (!is_parameter(part) && !hm_text_is(part, target->segments[i]))) {
             return false;
         }
     }
-    return next_part(&at).size == 0;
+    return next_segment(&at).size == 0;
 }
 
 static bool has_method(const struct hm_http_route *route, const char *method)
@@ -54,15 +54,15 @@ static void add_method(struct hm_buf *allow, const char *method)
 }
 
 /* Suggests the most similar first part of a path: "services" for "servces". */
-static void suggest(const struct hm_http_route *const *routes, const struct hm_http_target *target,
-                    struct hm_buf *why)
+static void suggest_path(const struct hm_http_route *const *routes,
+                         const struct hm_http_target *target, struct hm_buf *why)
 {
     const char *near = NULL;
     char words[2][64] = {"", ""};
     unsigned spare = 0;
     for (size_t i = 0; routes[i] && target->segment_count; i++) {
         const char *at = routes[i]->path;
-        struct hm_bytes part = next_part(&at);
+        struct hm_bytes part = next_segment(&at);
         if (part.size == 0 || is_parameter(part) ||
             !hm_text_copy(part, words[spare], sizeof words[0])) {
             continue;
@@ -88,7 +88,7 @@ const struct hm_http_route *hm_http_routes_find(const struct hm_http_route *cons
 {
     for (size_t i = 0; routes[i]; i++) {
         const struct hm_http_route *route = routes[i];
-        if (!fits(route, target)) {
+        if (!route_matches(route, target)) {
             continue;
         }
         if (has_method(route, method)) {
@@ -103,7 +103,7 @@ const struct hm_http_route *hm_http_routes_find(const struct hm_http_route *cons
                       (const char *)allow->data);
         *http_status = 405;
     } else {
-        suggest(routes, target, why);
+        suggest_path(routes, target, why);
         *http_status = 404;
     }
     return NULL;
@@ -137,7 +137,7 @@ static json_t *read_url(const struct hm_http_route *route, const struct hm_http_
                   target->arguments[i].value);
     }
     for (size_t i = 0; i < target->segment_count; i++) {
-        struct hm_bytes part = next_part(&at);
+        struct hm_bytes part = next_segment(&at);
         if (is_parameter(part)) {
             char name[HM_NAME_MAX + 1];
             snprintf(name, sizeof name, "%.*s", (int)part.size - 2, (const char *)part.data + 1);
@@ -176,7 +176,7 @@ static bool add_body(struct hm_conf *conf, struct hm_bytes body, struct hm_conf_
     return why->size == 0;
 }
 
-static void tell_errors(const struct hm_conf_errors *errors, struct hm_buf *why)
+static void report_errors(const struct hm_conf_errors *errors, struct hm_buf *why)
 {
     for (size_t i = 0; i < errors->count; i++) {
         const struct hm_conf_error *error = &errors->items[i];
@@ -197,7 +197,7 @@ struct hm_conf *hm_http_routes_read(const struct hm_http_route *route,
     add_url(conf, route, target, &errors);
     if ((body.size == 0 || add_body(conf, body, &errors, why)) &&
         hm_conf_finish(conf, &errors) != HM_OK) {
-        tell_errors(&errors, why);
+        report_errors(&errors, why);
     }
     if (why->size) {
         hm_conf_free(conf);

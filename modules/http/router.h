@@ -37,7 +37,7 @@ struct hm_http_route {
 };
 
 /* The built-in routes; NULL-terminated. */
-extern const struct hm_http_route *const hm_http_routes_own[];
+extern const struct hm_http_route *const hm_http_routes_builtin[];
 
 /* Finds the route for a request in the NULL-terminated `routes`. If none matches, returns NULL
  * and sets `http_status` and `why`. For status 405, `allow` receives the allowed methods as a C

@@ -32,7 +32,7 @@
  * their connection. */
 #define PIECE_BYTES 256u
 /* Descriptors that are left to the node: for connections with 4,096 other nodes, and for files. */
-#define OWN_DESCRIPTORS 4608u
+#define RESERVED_DESCRIPTORS 4608u
 /* Timeout of idle connections. It is longer than that of proxies (nginx: 60 s), which would
  * otherwise send a request into a connection that is being closed. */
 #define IDLE_S 75u
@@ -316,7 +316,7 @@ static void end_request(void *context, struct MHD_Connection *, void **own,
 }
 
 /* Answers with an error, and closes the connection: further requests on it are not read. */
-static void refuse(struct hm_http_request *request, unsigned status, const char *sentence)
+static void reject_request(struct hm_http_request *request, unsigned status, const char *sentence)
 {
     struct hm_buf body = {0};
     hm_buf_printf(&body, "{\"error\":\"%s\"}\n", sentence);
@@ -347,13 +347,13 @@ static void check_head(struct hm_http_request *request)
     }
     MHD_get_connection_values(request->connection, MHD_HEADER_KIND, count_lengths, &lengths);
     if (lengths > 1 || (coding && strcasecmp(coding, "chunked") != 0)) {
-        refuse(
+        reject_request(
             request, MHD_HTTP_BAD_REQUEST,
             "ambiguous body length: send one Content-Length header, or Transfer-Encoding: chunked");
     } else if (length && hm_http_header(request, MHD_HTTP_HEADER_EXPECT) &&
                strtoull(length, NULL, 10) > BODY_BYTES_MAX) {
         /* The client has not sent the body yet. */
-        refuse(request, MHD_HTTP_CONTENT_TOO_LARGE, TOO_LARGE);
+        reject_request(request, MHD_HTTP_CONTENT_TOO_LARGE, TOO_LARGE);
     } else if (!length || hm_http_header(request, MHD_HTTP_HEADER_EXPECT) ||
                strtoull(length, NULL, 10) > SMALL_BYTES) {
         const struct hm_http_service *service = &request->server->service;
@@ -361,7 +361,7 @@ static void check_head(struct hm_http_request *request)
     }
 }
 
-static void take_body(struct hm_http_request *request, const char *data, size_t size)
+static void receive_body(struct hm_http_request *request, const char *data, size_t size)
 {
     struct hm_http_server *server = request->server;
     if (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0) {
@@ -377,31 +377,31 @@ static void take_body(struct hm_http_request *request, const char *data, size_t 
     }
 }
 
-static void serve(struct hm_http_server *server, struct hm_http_request *request)
+static void serve_request(struct hm_http_server *server, struct hm_http_request *request)
 {
     if (request->crowded) {
-        refuse(
+        reject_request(
             request, MHD_HTTP_TOO_MANY_REQUESTS,
             "this node is receiving too many large requests; try again, or send a smaller request");
         return;
     }
     if (request->discarded) {
-        refuse(request, MHD_HTTP_CONTENT_TOO_LARGE, TOO_LARGE);
+        reject_request(request, MHD_HTTP_CONTENT_TOO_LARGE, TOO_LARGE);
         return;
     }
     do {
         if (is_stopping(server)) { /* the request was woken because the server stops */
-            refuse(request, MHD_HTTP_SERVICE_UNAVAILABLE,
-                   "this node is shutting down; try again, or use another node");
+            reject_request(request, MHD_HTTP_SERVICE_UNAVAILABLE,
+                           "this node is shutting down; try again, or use another node");
             return;
         }
         server->service.serve(server->service.context, request);
     } while (!request->replied && !begin_to_wait(request));
 }
 
-static enum MHD_Result take_request(void *context, struct MHD_Connection *, const char *,
-                                    const char *method, const char *version, const char *data,
-                                    size_t *size, void **own)
+static enum MHD_Result handle_request(void *context, struct MHD_Connection *, const char *,
+                                      const char *method, const char *version, const char *data,
+                                      size_t *size, void **own)
 {
     struct hm_http_request *request = *own;
     if (!request->begun) { /* the headers are complete, and a body may follow */
@@ -413,7 +413,7 @@ static enum MHD_Result take_request(void *context, struct MHD_Connection *, cons
         return MHD_YES;
     }
     if (*size) {
-        take_body(request, data, *size);
+        receive_body(request, data, *size);
         *size = 0;
         return request->discarded > DISCARD_BYTES_MAX ? MHD_NO : MHD_YES;
     }
@@ -421,7 +421,7 @@ static enum MHD_Result take_request(void *context, struct MHD_Connection *, cons
         return MHD_NO; /* the library is stopping, and did not accept the response */
     }
     begin_stage(request, STAGE_SERVED);
-    serve(context, request);
+    serve_request(context, request);
     return MHD_YES;
 }
 
@@ -556,7 +556,7 @@ static unsigned limit_connections(void)
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         return HM_HTTP_CONNECTIONS_MAX;
     }
-    rlim_t own = hm_min(limit.rlim_cur / 2, OWN_DESCRIPTORS);
+    rlim_t own = hm_min(limit.rlim_cur / 2, RESERVED_DESCRIPTORS);
     return (unsigned)hm_min(limit.rlim_cur - own, HM_HTTP_CONNECTIONS_MAX);
 }
 
@@ -621,7 +621,7 @@ struct hm_http_server *hm_http_server_start(int listener, const struct hm_http_s
     server->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     server->daemon =
         MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_SUSPEND_RESUME | MHD_USE_TURBO, 0, may_connect,
-                         server, take_request, server, MHD_OPTION_LISTEN_SOCKET, listener,
+                         server, handle_request, server, MHD_OPTION_LISTEN_SOCKET, listener,
                          MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
                          MHD_OPTION_CONNECTION_LIMIT, server->connections_max + SPARE_CONNECTIONS,
                          MHD_OPTION_CONNECTION_TIMEOUT, IDLE_S, MHD_OPTION_URI_LOG_CALLBACK,

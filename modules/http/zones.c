@@ -7,11 +7,11 @@
 
 #define LIST_BYTES_MAX (16u << 20) /* of all pages, whose number another node controls */
 
-static void ask_page(struct hm_http_call *call, struct hm_bytes after)
+static void request_page(struct hm_http_call *call, struct hm_bytes after)
 {
     HM_LOCAL(hm_buf, body);
-    hm_dns_zones_ask_write(&(struct hm_dns_zones_ask){after}, &body);
-    hm_http_ask_role(call, "dns", HM_DNS_ASK_ZONES, hm_buf_view(&body), 0);
+    hm_dns_zones_request_write(&(struct hm_dns_zones_request){after}, &body);
+    hm_http_query_role(call, "dns", HM_DNS_REQUEST_ZONES, hm_buf_view(&body), 0);
 }
 
 static json_t *zone_json(const struct hm_dns_list_zone *zone)
@@ -41,7 +41,7 @@ static void get_zones(struct hm_http_call *call, const struct hm_message *reply)
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_list list;
     if (!reply) {
-        ask_page(call, (struct hm_bytes){0});
+        request_page(call, (struct hm_bytes){0});
         return;
     }
     if (hm_http_refused(call, reply, HM_MSG_answer)) {
@@ -53,7 +53,7 @@ static void get_zones(struct hm_http_call *call, const struct hm_message *reply)
     }
     if (!call->own) {
         call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct hm_buf));
-        call->free_own = free_text;
+        call->free_user_data = free_text;
         hm_buf_append_text(call->own, "[");
     }
     struct hm_buf *text = call->own;
@@ -65,7 +65,7 @@ static void get_zones(struct hm_http_call *call, const struct hm_message *reply)
     if (text->size > LIST_BYTES_MAX) {
         hm_http_refuse(call, 502, "the zone list from role dns exceeds the size limit");
     } else if (list.more && list.zones_count) {
-        ask_page(call, list.zones[list.zones_count - 1].zone);
+        request_page(call, list.zones[list.zones_count - 1].zone);
     } else {
         hm_buf_append_text(text, "]\n");
         hm_http_respond_bytes(call, 200, hm_http_media_type(call), text);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 /* Logs a request that changes something at level info, all others at level debug. */
-static enum hm_status request(struct hm_module_ctx *ctx, const struct hm_request *request)
+static enum hm_status log_request(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
     char from[HM_NAME_MAX + 1 + HM_ID_TEXT_BYTES];
     enum hm_log_level level = hm_request_changes(request) ? HM_LOG_INFO : HM_LOG_DEBUG;
@@ -31,5 +31,5 @@ const struct hm_module hm_log_module = {
     .abi = HM_MODULE_ABI,
     .kind = HM_MODULE_MIDDLEWARE,
     .name = "log",
-    .request = request,
+    .request = log_request,
 };

@@ -21,7 +21,7 @@ static int request_registry(struct hm_given *given, struct hm_message *reply)
     if (body->kind == HM_MSG_names_register || body->kind == HM_MSG_names_release) {
         request = HM_MSG(log_write, .name = log, .data = hm_buf_view(&bytes));
     }
-    return hm_client_ask(&given->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, reply);
+    return hm_client_request(&given->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, reply);
 }
 
 /* Decodes the current owner from an answer into `out`, a names_holder. False: the answer has
@@ -227,7 +227,7 @@ static const struct hm_command register_command = {
     .options = register_options,
     .operation =
         &(const struct hm_operation){{.kind = HM_MSG_names_register}, HM_MSG_answer, register_keys},
-    .own_bytes = sizeof(struct hm_message),
+    .context_bytes = sizeof(struct hm_message),
     .check = hm_operation_read_parameters,
     .run = run_register,
 };
@@ -240,7 +240,7 @@ static const struct hm_command check_command = {
     .options = no_options,
     .operation =
         &(const struct hm_operation){{.kind = HM_MSG_names_check}, HM_MSG_names_holder, check_keys},
-    .own_bytes = sizeof(struct hm_message),
+    .context_bytes = sizeof(struct hm_message),
     .check = hm_operation_read_parameters,
     .run = run_check,
 };
@@ -253,7 +253,7 @@ static const struct hm_command release_command = {
     .options = release_options,
     .operation =
         &(const struct hm_operation){{.kind = HM_MSG_names_release}, HM_MSG_answer, release_keys},
-    .own_bytes = sizeof(struct hm_message),
+    .context_bytes = sizeof(struct hm_message),
     .check = hm_operation_read_parameters,
     .run = run_release,
 };
@@ -266,7 +266,7 @@ static const struct hm_command list_command = {
     .options = no_options,
     .operation =
         &(const struct hm_operation){{.kind = HM_MSG_names_list}, HM_MSG_names_page, list_keys},
-    .own_bytes = sizeof(struct hm_message),
+    .context_bytes = sizeof(struct hm_message),
     .check = hm_operation_read_parameters,
     .run = run_list,
 };

@@ -21,7 +21,7 @@ static void check_names(const struct hm_conf_node *, const struct hm_conf_node *
     }
 }
 
-static void status(struct hm_module_ctx *ctx)
+static void report_status(struct hm_module_ctx *ctx)
 {
     const struct names *names = hm_module_state(ctx);
     hm_module_status_field(ctx, "names.count", "%zu", names->map.count);
@@ -45,6 +45,6 @@ const struct hm_module hm_names_module = {
     .machine = &names_machine,
     .state_size = sizeof(struct names),
     .check = check_names,
-    .status = status,
+    .status = report_status,
     .fini = fini_names,
 };

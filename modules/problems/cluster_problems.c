@@ -20,7 +20,7 @@ struct report {
     size_t failed_count;
 };
 
-static bool contains(struct hm_bytes text, const char *part)
+static bool contains_text(struct hm_bytes text, const char *part)
 {
     return text.size && memmem(text.data, text.size, part, strlen(part));
 }
@@ -62,7 +62,7 @@ static void check_failing_roles(struct report *report)
 {
     const struct hm_status_reply *status = &report->survey->status;
     const size_t skipped = strlen(HM_STATUS_FIELD_FAILING);
-    HM_EACH(status->facts, status->facts_count, field) {
+    HM_EACH(status->details, status->details_count, field) {
         if (!hm_bytes_begin(field->key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
             continue;
         }
@@ -122,7 +122,7 @@ static void check_nodes(struct report *report)
     }
     HM_EACH(members->members, members->members_count, view) {
         const struct hm_name *name = &view->member.name;
-        if (contains(view->state, "suspect")) {
+        if (contains_text(view->state, "suspect")) {
             hm_problem_list_add(&report->list, HM_PROBLEM_NODE_SUSPECT, name->text,
                                 "node %s does not respond", name->text);
             hm_problem_set_detail(
@@ -167,7 +167,7 @@ static int compare_instances(const void *a, const void *b)
 /* The removal brake keeps the instances of failed hosts in the catalog as passing. */
 static bool is_healthy(const struct hm_instance_view *instance)
 {
-    return instance->passing && !contains(instance->reason, "removal brake");
+    return instance->passing && !contains_text(instance->reason, "removal brake");
 }
 
 /* Checks the `count` instances of one service. Draining is intentional, and so is an instance that

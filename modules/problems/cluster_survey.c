@@ -10,8 +10,8 @@
 struct hm_bytes hm_cluster_survey_status_field(const struct hm_cluster_survey *survey,
                                                const char *key)
 {
-    const struct hm_pair *field =
-        HM_FIND(survey->status.facts, survey->status.facts_count, one, hm_text_is(one->key, key));
+    const struct hm_pair *field = HM_FIND(survey->status.details, survey->status.details_count, one,
+                                          hm_text_is(one->key, key));
     return field ? field->value : hm_bytes_of_text("");
 }
 
@@ -44,7 +44,7 @@ static bool make_role_query(const struct hm_cluster_survey *survey, struct hm_me
     if (!has_query || !hm_cluster_survey_has_role(survey, hooks->role)) {
         return false;
     }
-    *query = HM_MSG(role_ask, .role = hm_name_of(hooks->role), .number = hooks->problems->request,
+    *query = HM_MSG(role_call, .role = hm_name_of(hooks->role), .number = hooks->problems->request,
                     .timeout_ms = ROLE_TIMEOUT_MS);
     return true;
 }
@@ -61,7 +61,7 @@ static void advance_step(struct hm_cluster_survey *survey)
 /* Returns false if the current step is to be skipped because its query could only time out. */
 static bool make_query(const struct hm_cluster_survey *survey, struct hm_message *query)
 {
-    bool reaches_control = survey->control.teller.size > 0;
+    bool reaches_control = survey->control.reporter.size > 0;
     switch (survey->step) {
     case HM_SURVEY_STATUS:
         *query = HM_MSG(status_query);

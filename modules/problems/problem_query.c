@@ -22,8 +22,8 @@ json_t *hm_query_cluster_problems(struct hm_control_client *client, hm_ms timeou
         HM_LOCAL(hm_arena, arena);
         struct hm_message reply = {.kind = HM_MSG_NONE};
         /* The survey checks the kind of the reply. */
-        if (responds &&
-            hm_control_ask(client, &query, timeout_ms, HM_MSG_answer, &arena, &reply) != HM_OK) {
+        if (responds && hm_control_request(client, &query, timeout_ms, HM_MSG_answer, &arena,
+                                           &reply) != HM_OK) {
             responds = reply.kind != HM_MSG_NONE;
         }
         hm_cluster_survey_record_reply(&survey, &reply);

@@ -38,7 +38,7 @@ static int check_if_alone(struct hm_client *client, bool *alone)
 {
     const struct hm_message query = HM_MSG(members_query);
     struct hm_message reply;
-    int code = hm_client_ask(client, &query, 0, HM_MSG_members_reply, &reply);
+    int code = hm_client_request(client, &query, 0, HM_MSG_members_reply, &reply);
     *alone = code == EXIT_OK;
     for (size_t i = 0; i < (code == EXIT_OK ? reply.members_reply.members_count : 0); i++) {
         const struct hm_addr *addr = &reply.members_reply.members[i].member.addr;
@@ -53,9 +53,9 @@ static int check_if_alone(struct hm_client *client, bool *alone)
 static bool is_no_member(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply;
-    return hm_client_ask(client, &HM_MSG(status_query), 0, HM_MSG_status_reply, &reply) ==
+    return hm_client_request(client, &HM_MSG(status_query), 0, HM_MSG_status_reply, &reply) ==
                EXIT_OK &&
-           HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, field,
+           HM_FIND(reply.status_reply.details, reply.status_reply.details_count, field,
                    hm_setup_read_refusal(field) != HM_OK ||
                        (is_nginx && hm_text_is(field->key, "phase") &&
                         hm_text_is(field->value, "stopping")));

@@ -117,7 +117,7 @@ static bool free_port(uint16_t *out)
 
 /* True if the default directory of control sockets is not writable: the user is not root, and
  * $XDG_RUNTIME_DIR is unset or belongs to another user, as after `su`. */
-static bool needs_own_socket(const struct hm_name *name)
+static bool needs_private_socket(const struct hm_name *name)
 {
     HM_LOCAL(hm_buf, path);
     hm_control_path(name->text, &path);
@@ -218,7 +218,7 @@ static bool start_node(struct dev *dev, unsigned number)
 
 /* ---- instructions for the user ---- */
 
-static void say_how_to_kill(const struct dev *dev)
+static void print_kill_hint(const struct dev *dev)
 {
     const char *self = program_invocation_name;
     printf("Each node is a separate process. Kill one to test failover; the cluster needs a "
@@ -273,7 +273,7 @@ static void on_ready(void *context)
     }
     printf("  %s withdraw web\n\n", self);
     if (dev->nodes > 1) {
-        say_how_to_kill(dev);
+        print_kill_hint(dev);
     }
     if (dev->has_http) {
         char host[256] = "";
@@ -306,7 +306,7 @@ static int run_dev(struct hm_given *given)
     if (!make_directory(dev)) {
         return EXIT_FAILED;
     }
-    dev->own_socket = needs_own_socket(&dev->name) || access(HM_SETUP_FILE, F_OK) == 0;
+    dev->own_socket = needs_private_socket(&dev->name) || access(HM_SETUP_FILE, F_OK) == 0;
     snprintf(file, sizeof file, "%s/dev.yaml", dev->directory);
     if (hm_keygen_write_cluster(dev->directory, false) && free_port(&dev->port) &&
         free_port(&dev->dns_port) && free_port(&dev->page_port) && write_config(dev, file)) {
@@ -337,7 +337,7 @@ const struct hm_command hm_command_dev = {
            "temporary directory, which is removed when you press Ctrl-C or close the terminal.",
     .alone = true,
     .options = options,
-    .own_bytes = sizeof(struct dev),
+    .context_bytes = sizeof(struct dev),
     .check = check_dev,
     .run = run_dev,
 };

@@ -18,9 +18,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PEERS_MAX  16u
-#define PEERS_TOLD 3u /* maximum number of peers listed in an error */
-#define TIMEOUT_MS 10000u
+#define PEERS_MAX        16u
+#define PEERS_LISTED_MAX 3u /* maximum number of peers listed in an error */
+#define TIMEOUT_MS       10000u
 /* The delay between the first requests to successive addresses. */
 #define NEXT_PEER_MS 200u
 #define REPEAT_MS    400u /* first interval of repeats, doubled each time */
@@ -35,9 +35,9 @@ struct peer {
     struct hm_addr addr;
     int fd;              /* connected socket, so that only this address can answer; -1: none */
     int why;             /* errno of the last failure; 0: none */
-    hm_ms ask_at;        /* time of the next request */
+    hm_ms request_at;    /* time of the next request */
     hm_ms wait_ms;       /* interval until the request after that */
-    bool takes_tcp;      /* accepts TCP connections; determined at the end for the error */
+    bool accepts_tcp;    /* accepts TCP connections; determined at the end for the error */
     char reason[512];    /* reason from the last non-final response; empty: none */
     enum hm_status said; /* status of that answer */
     struct hm_enroll_challenge challenge;   /* from the last signed answer that had one */
@@ -45,8 +45,8 @@ struct peer {
     uint8_t question[HM_ENROLL_FRAME_BYTES];
 };
 
-struct asking {
-    const struct hm_enroll_ask *ask;
+struct requesting {
+    const struct hm_enroll_build_request *ask;
     struct peer peers[PEERS_MAX];
     size_t count;
     uint8_t machine[HM_ENROLL_SECRET_BYTES]; /* secret of this machine */
@@ -57,13 +57,13 @@ struct asking {
 
 /* The key depends on the token and the name, so that node IDs do not reveal that two nodes run
  * on the same machine. */
-void hm_enroll_derive_key(const struct hm_enroll_ask *ask, uint8_t out[HM_KEY_BYTES])
+void hm_enroll_derive_key(const struct hm_enroll_build_request *request, uint8_t out[HM_KEY_BYTES])
 {
-    struct hm_name name = hm_name_lower(&ask->name);
+    struct hm_name name = hm_name_lower(&request->name);
     crypto_generichash_state state;
-    crypto_generichash_init(&state, ask->secret->bytes, sizeof ask->secret->bytes,
+    crypto_generichash_init(&state, request->secret->bytes, sizeof request->secret->bytes,
                             HM_ENROLL_SECRET_BYTES);
-    crypto_generichash_update(&state, ask->token->seed, HM_TOKEN_SEED_BYTES);
+    crypto_generichash_update(&state, request->token->seed, HM_TOKEN_SEED_BYTES);
     crypto_generichash_update(&state, (const uint8_t *)name.text, name.size);
     crypto_generichash_final(&state, out, HM_ENROLL_SECRET_BYTES);
     hm_wipe(&state, sizeof state);
@@ -71,16 +71,16 @@ void hm_enroll_derive_key(const struct hm_enroll_ask *ask, uint8_t out[HM_KEY_BY
 
 /* ---- addresses ---- */
 
-static void add_peer(struct asking *asking, const struct hm_addr *addr)
+static void add_peer(struct requesting *requesting, const struct hm_addr *addr)
 {
-    if (asking->count < PEERS_MAX && hm_addr_is_unicast(addr) &&
-        !HM_FIND(asking->peers, asking->count, peer, hm_addr_equal(&peer->addr, addr))) {
-        asking->peers[asking->count++] = (struct peer){.addr = *addr, .fd = -1};
+    if (requesting->count < PEERS_MAX && hm_addr_is_unicast(addr) &&
+        !HM_FIND(requesting->peers, requesting->count, peer, hm_addr_equal(&peer->addr, addr))) {
+        requesting->peers[requesting->count++] = (struct peer){.addr = *addr, .fd = -1};
     }
 }
 
 /* Resolves "HOST" or "HOST:PORT", and adds its addresses. A failure is appended to `error`. */
-static void resolve(struct asking *asking, const char *text, struct hm_buf *error)
+static void resolve_peer(struct requesting *requesting, const char *text, struct hm_buf *error)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
     struct hm_addr addr;
@@ -89,7 +89,7 @@ static void resolve(struct asking *asking, const char *text, struct hm_buf *erro
     unsigned port = HM_DAEMON_PORT;
     char end = 0;
     if (hm_addr_parse(text, HM_DAEMON_PORT, &addr)) {
-        add_peer(asking, &addr);
+        add_peer(requesting, &addr);
         return;
     }
     const char *colon = strrchr(text, ':');
@@ -113,24 +113,24 @@ static void resolve(struct asking *asking, const char *text, struct hm_buf *erro
     for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
         addr = hm_socket_addr(at->ai_addr);
         addr.port = (uint16_t)port;
-        add_peer(asking, &addr);
+        add_peer(requesting, &addr);
     }
     freeaddrinfo(found);
 }
 
 /* Resolves the comma-separated addresses. Returns HM_BAD_ARGUMENT if none is usable. */
-static enum hm_status find_peers(struct asking *asking, struct hm_buf *error)
+static enum hm_status find_peers(struct requesting *requesting, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, list);
     HM_LOCAL(hm_buf, unresolved);
-    hm_buf_append(&list, asking->ask->addresses.data, asking->ask->addresses.size);
+    hm_buf_append(&list, requesting->ask->addresses.data, requesting->ask->addresses.size);
     char *rest = hm_buf_text(&list);
     for (char *word; (word = strsep(&rest, ",")) != NULL;) {
         if (*word) {
-            resolve(asking, word, &unresolved);
+            resolve_peer(requesting, word, &unresolved);
         }
     }
-    if (asking->count == 0) {
+    if (requesting->count == 0) {
         hm_buf_printf(error, "no cluster member to contact: %.*s", (int)unresolved.size,
                       unresolved.size ? (const char *)unresolved.data : "");
         if (unresolved.size == 0) {
@@ -138,33 +138,35 @@ static enum hm_status find_peers(struct asking *asking, struct hm_buf *error)
                 error, "append a member's address to the token, for example hm1-...@10.0.0.1");
         }
     }
-    return asking->count > 0 ? HM_OK : HM_BAD_ARGUMENT;
+    return requesting->count > 0 ? HM_OK : HM_BAD_ARGUMENT;
 }
 
 /* ---- requests ---- */
 
 /* Makes a new request, with a new ephemeral key. Members answer a repeated request with the same
  * bytes, so another answer needs another request. */
-static void ask_anew(struct asking *asking, struct peer *peer, hm_ms at)
+static void renew_request(struct requesting *requesting, struct peer *peer, hm_ms at)
 {
     HM_LOCAL(hm_buf, body);
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
     HM_LOCAL(hm_node_key, key);
-    hm_node_key_init(&key, asking->machine);
-    hm_token_public(asking->ask->token, public_key);
+    hm_node_key_init(&key, requesting->machine);
+    hm_token_public(requesting->ask->token, public_key);
     hm_message_encode(
-        &body, &HM_MSG(request_enroll, .public_key = {public_key, sizeof public_key},
-                       .key = {key.public_key, sizeof key.public_key}, .roles = asking->ask->roles,
-                       .roles_count = asking->ask->role_count, .name = asking->ask->name,
-                       .control = asking->ask->may_control, .challenge = peer->challenge));
+        &body,
+        &HM_MSG(request_enroll, .public_key = {public_key, sizeof public_key},
+                .key = {key.public_key, sizeof key.public_key}, .roles = requesting->ask->roles,
+                .roles_count = requesting->ask->role_count, .name = requesting->ask->name,
+                .control = requesting->ask->may_control, .challenge = peer->challenge));
     randombytes_buf(peer->secret, sizeof peer->secret);
-    hm_enroll_ask(asking->ask->token, peer->secret, hm_buf_view(&body), peer->question);
-    hm_enroll_prove(asking->machine, peer->question);
+    hm_enroll_build_request(requesting->ask->token, peer->secret, hm_buf_view(&body),
+                            peer->question);
+    hm_enroll_prove(requesting->machine, peer->question);
     peer->wait_ms = REPEAT_MS;
-    peer->ask_at = at;
+    peer->request_at = at;
 }
 
-static void send_question(const struct hm_token *token, struct peer *peer, hm_ms now)
+static void send_request(const struct hm_token *token, struct peer *peer, hm_ms now)
 {
     uint8_t datagram[HM_ENROLL_FRAME_BYTES];
     memcpy(datagram, peer->question, sizeof datagram);
@@ -175,12 +177,12 @@ static void send_question(const struct hm_token *token, struct peer *peer, hm_ms
     if (peer->fd < 0 || send(peer->fd, datagram, sizeof datagram, 0) < 0) {
         peer->why = errno; /* of this datagram, or an ICMP error about the last one */
     }
-    peer->ask_at = now + peer->wait_ms;
+    peer->request_at = now + peer->wait_ms;
     peer->wait_ms = 2 * peer->wait_ms < REPEAT_MOST ? 2 * peer->wait_ms : REPEAT_MOST;
 }
 
-static void take_over(const struct hm_enroll_answer *answer, const struct peer *peer,
-                      const struct hm_key *key, struct hm_enrolled *out)
+static void copy_enrollment(const struct hm_enroll_answer *answer, const struct peer *peer,
+                            const struct hm_key *key, struct hm_enrolled *out)
 {
     *out = (struct hm_enrolled){.key = *key,
                                 .cluster = answer->cluster,
@@ -204,7 +206,7 @@ static void take_over(const struct hm_enroll_answer *answer, const struct peer *
 
 /* Evaluates a refusal. NO_ANSWER_YET: keep trying, because the refusal is temporary or the leader
  * has not signed it. Otherwise returns the final answer of the cluster. */
-static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
+static enum hm_status judge_answer(struct requesting *requesting, struct peer *peer,
                                    const struct hm_enroll_answer *answer, bool is_authentic,
                                    struct hm_buf *error)
 {
@@ -234,15 +236,15 @@ static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
              is_authentic ? "" : " (unverified)", HM_TEXT(reason.size ? reason : fallback), advice);
     if (!is_authentic || peer->said == HM_OK || peer->said == HM_NOT_READY ||
         peer->said == HM_NO_QUORUM) {
-        ask_anew(asking, peer, hm_now_ms() + REPEAT_MS);
+        renew_request(requesting, peer, hm_now_ms() + REPEAT_MS);
         return NO_ANSWER_YET;
     }
     hm_buf_append_text(error, peer->reason);
     return peer->said == HM_NOT_FOUND ? HM_DENIED : peer->said;
 }
 
-static enum hm_status hear_answer(struct asking *asking, struct peer *peer, struct hm_enrolled *out,
-                                  struct hm_buf *error)
+static enum hm_status handle_reply(struct requesting *requesting, struct peer *peer,
+                                   struct hm_enrolled *out, struct hm_buf *error)
 {
     uint8_t frame[HM_ENROLL_FRAME_BYTES + 1];
     ssize_t size = recv(peer->fd, frame, sizeof frame, 0);
@@ -257,7 +259,7 @@ static enum hm_status hear_answer(struct asking *asking, struct peer *peer, stru
         return status;
     }
     peer->why = 0;
-    if (hm_enroll_open(asking->ask->token, peer->secret, peer->question,
+    if (hm_enroll_open(requesting->ask->token, peer->secret, peer->question,
                        (struct hm_bytes){frame, (size_t)size}, &key, &has_key, &bytes) == HM_OK &&
         hm_message_decode_only(hm_signature_cut(hm_buf_view(&bytes)), HM_MSG_enroll_answer, &arena,
                                &message) == HM_OK) {
@@ -265,15 +267,15 @@ static enum hm_status hear_answer(struct asking *asking, struct peer *peer, stru
         hm_message_make_plain(&message, &arena);
         bool is_authentic = hm_enroll_is_authentic(&key, peer->question, hm_buf_view(&bytes));
         bool is_enrolled = has_key && answer->status == HM_OK && answer->controls_count > 0;
-        bool has_roles = asking->ask->reads_roles && answer->challenges_count;
+        bool has_roles = requesting->ask->reads_roles && answer->challenges_count;
         if (is_authentic && (is_enrolled || has_roles)) {
-            take_over(answer, peer, &key, out);
+            copy_enrollment(answer, peer, &key, out);
             status = HM_OK;
         } else if (is_authentic && answer->challenges_count) {
             peer->challenge = answer->challenges[0];
-            ask_anew(asking, peer, hm_now_ms());
+            renew_request(requesting, peer, hm_now_ms());
         } else {
-            status = judge_answer(asking, peer, answer, is_authentic, error);
+            status = judge_answer(requesting, peer, answer, is_authentic, error);
         }
     }
     if (has_key) {
@@ -283,72 +285,72 @@ static enum hm_status hear_answer(struct asking *asking, struct peer *peer, stru
 }
 
 /* Sends the requests that are due, and waits for a response until the next request is due. */
-static enum hm_status exchange_messages(struct asking *asking, struct hm_enrolled *out,
+static enum hm_status exchange_messages(struct requesting *requesting, struct hm_enrolled *out,
                                         struct hm_buf *error)
 {
     struct pollfd fds[PEERS_MAX];
     hm_ms now = hm_now_ms();
-    hm_ms next = asking->until;
-    for (size_t i = 0; i < asking->count; i++) {
-        struct peer *peer = &asking->peers[i];
-        if (now >= peer->ask_at) {
-            send_question(asking->ask->token, peer, now);
+    hm_ms next = requesting->until;
+    for (size_t i = 0; i < requesting->count; i++) {
+        struct peer *peer = &requesting->peers[i];
+        if (now >= peer->request_at) {
+            send_request(requesting->ask->token, peer, now);
         }
-        next = hm_min(peer->ask_at, next);
+        next = hm_min(peer->request_at, next);
         fds[i] = (struct pollfd){.fd = peer->fd, .events = POLLIN};
     }
-    if (poll(fds, asking->count, next > now ? (int)(next - now) : 0) < 0 && errno != EINTR) {
+    if (poll(fds, requesting->count, next > now ? (int)(next - now) : 0) < 0 && errno != EINTR) {
         hm_buf_printf(error, "cannot wait for a response: %s", strerror(errno));
         return HM_IO;
     }
     enum hm_status status = NO_ANSWER_YET;
-    for (size_t i = 0; i < asking->count && status == NO_ANSWER_YET; i++) {
+    for (size_t i = 0; i < requesting->count && status == NO_ANSWER_YET; i++) {
         if (fds[i].fd >= 0 && fds[i].revents) {
-            status = hear_answer(asking, &asking->peers[i], out, error);
+            status = handle_reply(requesting, &requesting->peers[i], out, error);
         }
     }
     return status;
 }
 
-static bool is_refused_everywhere(const struct asking *asking)
+static bool is_refused_everywhere(const struct requesting *requesting)
 {
-    size_t refused = HM_SUM(asking->peers, asking->count, one, one->why == ECONNREFUSED);
-    return refused == asking->count;
+    size_t refused = HM_SUM(requesting->peers, requesting->count, one, one->why == ECONNREFUSED);
+    return refused == requesting->count;
 }
 
 /* ---- diagnosing a timeout ---- */
 
 /* Tries TCP at the unresponsive addresses. If a connection is accepted, a firewall probably
  * drops the datagrams. */
-static void try_tcp(struct asking *asking)
+static void try_tcp(struct requesting *requesting)
 {
     struct pollfd fds[PEERS_MAX];
     hm_ms until = hm_now_ms() + TCP_MS;
     size_t waiting = 0;
-    for (size_t i = 0; i < asking->count; i++) {
-        struct peer *peer = &asking->peers[i];
+    for (size_t i = 0; i < requesting->count; i++) {
+        struct peer *peer = &requesting->peers[i];
         bool silent = peer->why == 0 && !peer->reason[0];
         fds[i] = (struct pollfd){.fd = silent ? hm_socket_connect(&peer->addr, SOCK_STREAM) : -1,
                                  .events = POLLOUT};
         waiting += fds[i].fd >= 0;
     }
     for (hm_ms now = hm_now_ms(); waiting > 0 && now < until; now = hm_now_ms()) {
-        if (poll(fds, asking->count, (int)(until - now)) <= 0) {
+        if (poll(fds, requesting->count, (int)(until - now)) <= 0) {
             break;
         }
-        for (size_t i = 0; i < asking->count; i++) {
+        for (size_t i = 0; i < requesting->count; i++) {
             int error = 0;
             socklen_t size = sizeof error;
             if (fds[i].fd >= 0 && fds[i].revents) {
                 getsockopt(fds[i].fd, SOL_SOCKET, SO_ERROR, &error, &size);
-                asking->peers[i].takes_tcp = error == 0;
+                requesting->peers[i].accepts_tcp = error == 0;
                 close(fds[i].fd);
                 fds[i].fd = -1;
                 waiting--;
             }
         }
     }
-    for (size_t i = 0; i < asking->count; i++) {
+    for (size_t i = 0; i < requesting->count; i++) {
         hm_close(fds[i].fd);
     }
 }
@@ -365,7 +367,7 @@ static void explain_peer(const struct peer *peer, struct hm_buf *error)
                       text);
     } else if (peer->why != 0) {
         hm_buf_printf(error, "cannot reach %s: %s", text, strerror(peer->why));
-    } else if (peer->takes_tcp) {
+    } else if (peer->accepts_tcp) {
         hm_buf_printf(error,
                       "%s accepts connections but does not respond to the token: the node belongs "
                       "to another cluster, is overloaded (try again, or put another member's "
@@ -379,66 +381,66 @@ static void explain_peer(const struct peer *peer, struct hm_buf *error)
     }
 }
 
-static enum hm_status explain(struct asking *asking, struct hm_buf *error)
+static enum hm_status explain_error(struct requesting *requesting, struct hm_buf *error)
 {
-    try_tcp(asking);
-    for (size_t i = 0; i < asking->count; i++) {
-        if (asking->peers[i].said == HM_NO_QUORUM) {
-            hm_buf_append_text(error, asking->peers[i].reason);
+    try_tcp(requesting);
+    for (size_t i = 0; i < requesting->count; i++) {
+        if (requesting->peers[i].said == HM_NO_QUORUM) {
+            hm_buf_append_text(error, requesting->peers[i].reason);
             return HM_NO_QUORUM;
         }
     }
-    for (size_t i = 0; i < asking->count && i < PEERS_TOLD; i++) {
+    for (size_t i = 0; i < requesting->count && i < PEERS_LISTED_MAX; i++) {
         hm_buf_append_text(error, i ? "; " : "");
-        explain_peer(&asking->peers[i], error);
+        explain_peer(&requesting->peers[i], error);
     }
-    if (asking->count > PEERS_TOLD) {
-        hm_buf_printf(error, "; and %zu other addresses", asking->count - PEERS_TOLD);
+    if (requesting->count > PEERS_LISTED_MAX) {
+        hm_buf_printf(error, "; and %zu other addresses", requesting->count - PEERS_LISTED_MAX);
     }
     return HM_UNREACHABLE;
 }
 
 /* ---- the whole exchange ---- */
 
-enum hm_status hm_enroll(const struct hm_enroll_ask *ask, struct hm_enrolled *out,
+enum hm_status hm_enroll(const struct hm_enroll_build_request *request, struct hm_enrolled *out,
                          struct hm_buf *error)
 {
-    struct asking asking = {.ask = ask};
+    struct requesting requesting = {.ask = request};
     if (sodium_init() < 0) {
         hm_buf_append_text(error, "cannot get random bytes from the operating system");
         return HM_IO;
     }
-    if (!hm_name_is_label(&ask->name)) {
+    if (!hm_name_is_label(&request->name)) {
         hm_buf_printf(error,
                       "'%s' is not a valid node name: use letters, digits and inner hyphens, as in "
                       "a DNS label",
-                      ask->name.text);
+                      request->name.text);
         return HM_BAD_ARGUMENT;
     }
-    enum hm_status status = find_peers(&asking, error);
+    enum hm_status status = find_peers(&requesting, error);
     if (status != HM_OK) {
         return status;
     }
     hm_ms begun = hm_now_ms();
-    hm_enroll_derive_key(ask, asking.machine);
-    if (ask->node_key) {
-        memcpy(asking.machine, ask->node_key->bytes, sizeof asking.machine);
+    hm_enroll_derive_key(request, requesting.machine);
+    if (request->node_key) {
+        memcpy(requesting.machine, request->node_key->bytes, sizeof requesting.machine);
     }
-    asking.until = begun + (ask->timeout_ms ? ask->timeout_ms : TIMEOUT_MS);
-    for (size_t i = 0; i < asking.count; i++) {
-        ask_anew(&asking, &asking.peers[i], begun + i * NEXT_PEER_MS);
+    requesting.until = begun + (request->timeout_ms ? request->timeout_ms : TIMEOUT_MS);
+    for (size_t i = 0; i < requesting.count; i++) {
+        renew_request(&requesting, &requesting.peers[i], begun + i * NEXT_PEER_MS);
     }
     do {
-        status = exchange_messages(&asking, out, error);
-    } while (status == NO_ANSWER_YET && hm_now_ms() < asking.until &&
-             !(is_refused_everywhere(&asking) && hm_now_ms() >= begun + REFUSED_MS));
+        status = exchange_messages(&requesting, out, error);
+    } while (status == NO_ANSWER_YET && hm_now_ms() < requesting.until &&
+             !(is_refused_everywhere(&requesting) && hm_now_ms() >= begun + REFUSED_MS));
     if (status == NO_ANSWER_YET) {
-        status = explain(&asking, error);
+        status = explain_error(&requesting, error);
     }
-    for (size_t i = 0; i < asking.count; i++) {
-        hm_close(asking.peers[i].fd);
+    for (size_t i = 0; i < requesting.count; i++) {
+        hm_close(requesting.peers[i].fd);
     }
-    hm_wipe(&asking, sizeof asking);
+    hm_wipe(&requesting, sizeof requesting);
     return status;
 }
 

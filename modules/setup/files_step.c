@@ -179,7 +179,7 @@ static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *err
     const struct hm_key *given = steps->plan->request->key;
     struct hm_key key;
     struct stat about;
-    enum hm_status status = hm_keyfile_read(HM_SETUP_KEY, &key, error);
+    enum hm_status status = hm_key_file_read(HM_SETUP_KEY, &key, error);
     if (status != HM_OK) {
         return status;
     }

@@ -125,7 +125,7 @@ static int read_key(struct init *init, const char *file, const char *backup)
     uint32_t wanted = init->backup.file.head.key;
     enum hm_status status = file && strcmp(file, "-") == 0
                                 ? prompt_for_key(&init->key, &error)
-                                : hm_keyfile_read(file ? file : HM_SETUP_KEY, &init->key, &error);
+                                : hm_key_file_read(file ? file : HM_SETUP_KEY, &init->key, &error);
     if (status == HM_NOT_FOUND && !file) {
         hm_complain("cannot restore: " HM_SETUP_KEY
                     " does not exist, and backups do not contain the cluster key. Copy that file "
@@ -167,7 +167,7 @@ static void read_backup_roles(struct init *init)
     struct hm_name name = init->setup.name ? hm_name_of(init->setup.name) : hm_setup_default_name();
     struct hm_token_wish was = {0};
     for (size_t i = 0; i < members->count; i++) {
-        hm_token_take_roles(&was, name.text, members->items[i]);
+        hm_token_copy_roles(&was, name.text, members->items[i]);
     }
     init->setup.former = was.role_count && was.nginx ? HM_SETUP_NGINX : 0;
     for (uint32_t i = 0; i < was.role_count; i++) {
@@ -226,7 +226,7 @@ static void offer_token(const char *socket)
     if (hm_client_open(&client, &to) != EXIT_OK) {
         return;
     }
-    bool has_reply = hm_client_ask(&client, &query, 0, HM_MSG_tokens_reply, &reply) == EXIT_OK;
+    bool has_reply = hm_client_request(&client, &query, 0, HM_MSG_tokens_reply, &reply) == EXIT_OK;
     if (has_reply && reply.tokens_reply.tokens_count > 0) {
         printf("  add a machine:   run `hivemind token create` here, then `hivemind join TOKEN` on "
                "the new machine\n");
@@ -276,7 +276,7 @@ static void report_restore(const char *socket)
 /* Restores the rows of lost datasets, if the backup's directory contains them. */
 static int restore_rows(const struct hm_given *given)
 {
-    const char *words[HM_COMMAND_WORDS_MAX] = {get_backup_path(given)};
+    const char *words[HM_COMMAND_ARGUMENTS_MAX] = {get_backup_path(given)};
     return words[0] ? hm_become_script("backup", "rows", words) : EXIT_OK;
 }
 
@@ -314,7 +314,7 @@ const struct hm_command hm_command_init = {
            "that you have edited.",
     .alone = true,
     .options = options,
-    .own_bytes = sizeof(struct init),
+    .context_bytes = sizeof(struct init),
     .option = parse_option,
     .check = check_init_options,
     .run = run_init,
@@ -334,7 +334,7 @@ const struct hm_command hm_command_restore = {
     .alone = true,
     .example = "/var/backups/hivemind",
     .options = options + 1,
-    .own_bytes = sizeof(struct init),
+    .context_bytes = sizeof(struct init),
     .option = parse_option,
     .run = run_init,
 };

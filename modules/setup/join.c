@@ -181,7 +181,7 @@ static enum standing inspect_machine(const struct join *own, const struct hm_tok
     HM_LOCAL(hm_buf, text);
     uint8_t hash[HM_TOKEN_HASH_BYTES];
     enum standing standing = NEW;
-    if (hm_keyfile_read(HM_SETUP_KEY, &key, &text) == HM_OK) {
+    if (hm_key_file_read(HM_SETUP_KEY, &key, &text) == HM_OK) {
         hm_token_hash_key(&key, hash);
         hm_key_wipe(&key);
         standing = memcmp(hash, token->key_hash, sizeof hash) == 0 ? SAME : ANOTHERS;
@@ -290,7 +290,7 @@ static enum hm_status keep_secret(const struct hm_key *secret)
 static enum hm_status find_secret(struct hm_key *secret)
 {
     HM_LOCAL(hm_buf, error);
-    if (hm_keyfile_read(HM_SETUP_SECRET, secret, &error) == HM_OK) {
+    if (hm_key_file_read(HM_SETUP_SECRET, secret, &error) == HM_OK) {
         return HM_OK;
     }
     hm_key_generate_random(secret);
@@ -329,11 +329,11 @@ static void select_token_roles(struct join *own)
 
 /* Queries the token's roles and selects them. The roles determine the name and the key that
  * enroll, and the cluster never changes the name of a key. */
-static enum hm_status adopt_token_roles(struct join *own, struct hm_enroll_ask ask)
+static enum hm_status adopt_token_roles(struct join *own, struct hm_enroll_build_request request)
 {
     struct hm_buf error = {0};
-    ask.reads_roles = true;
-    enum hm_status status = hm_enroll(&ask, &own->enrolled, &error);
+    request.reads_roles = true;
+    enum hm_status status = hm_enroll(&request, &own->enrolled, &error);
     if (hm_went_well(status, &error)) {
         select_token_roles(own);
     }
@@ -381,11 +381,11 @@ static uint32_t list_wanted_roles(const struct join *own, bool is_configured,
 }
 
 /* Like hm_enroll(), but waits while an earlier machine with this name is still a member. */
-static enum hm_status enroll_after_predecessor(const struct hm_enroll_ask *ask,
+static enum hm_status enroll_after_predecessor(const struct hm_enroll_build_request *request,
                                                struct hm_enrolled *out, struct hm_buf *error)
 {
     hm_ms until = hm_now_ms() + PREDECESSOR_MS;
-    enum hm_status status = hm_enroll(ask, out, error);
+    enum hm_status status = hm_enroll(request, out, error);
     if (status == HM_EXISTS) {
         hm_complain("%s. Waiting up to %u s until that member is removed", hm_buf_text(error),
                     PREDECESSOR_MS / 1000);
@@ -393,13 +393,13 @@ static enum hm_status enroll_after_predecessor(const struct hm_enroll_ask *ask,
     while (status == HM_EXISTS && hm_now_ms() < until) {
         sleep(1);
         hm_buf_clear(error);
-        status = hm_enroll(ask, out, error);
+        status = hm_enroll(request, out, error);
     }
     if (status == HM_EXISTS) {
         hm_buf_printf(error,
                       ". Choose another name with --name. To replace that machine, stop it or run "
                       "`hivemind revoke %s` on a control node",
-                      ask->name.text);
+                      request->name.text);
     }
     return status;
 }
@@ -414,7 +414,7 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
     struct hm_buf error = {0};
     bool is_configured = !moves && access(HM_SETUP_FILE, F_OK) == 0;
     struct hm_label roles[HM_SETUP_ROLE_COUNT];
-    struct hm_enroll_ask ask = {
+    struct hm_enroll_build_request request = {
         .token = token,
         .roles = roles,
         .role_count = list_wanted_roles(own, is_configured, roles),
@@ -425,7 +425,7 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
                        (!is_configured || own->present.roles & HM_SETUP_CONTROL)};
     enum hm_status status = find_secret(&own->secret);
     if (status == HM_OK && !is_configured && own->setup.roles == 0) {
-        status = adopt_token_roles(own, ask);
+        status = adopt_token_roles(own, request);
     }
     if (status != HM_OK) {
         return status;
@@ -433,23 +433,23 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
     struct hm_key present;
     status = moves || own->setup.renews_keys
                  ? HM_NOT_FOUND
-                 : hm_setup_find_node_key(&ask.name, own->setup.roles, &present, &error);
+                 : hm_setup_find_node_key(&request.name, own->setup.roles, &present, &error);
     /* Enrolling with a new key would revoke the key that cannot be read. */
     if (status != HM_NOT_FOUND && !hm_went_well(status, &error)) {
         return status;
     }
-    ask.node_key = status == HM_OK ? &present : NULL;
+    request.node_key = status == HM_OK ? &present : NULL;
     if (own->setup.roles == HM_SETUP_NGINX && !is_configured) {
-        ask.name = hm_authorization_nginx_of(&ask.name);
+        request.name = hm_authorization_nginx_of(&request.name);
     }
-    status = enroll_after_predecessor(&ask, &own->enrolled, &error);
+    status = enroll_after_predecessor(&request, &own->enrolled, &error);
     /* A removed installation has left a revoked key. No node can be started to confirm that. */
     bool is_revoked_leftover = status == HM_CONFLICT && !has_nginx_alone();
-    if (ask.node_key && !is_configured && (is_revoked_leftover || status == HM_BAD_CONFIG)) {
+    if (request.node_key && !is_configured && (is_revoked_leftover || status == HM_BAD_CONFIG)) {
         own->setup.renews_keys = true;
-        ask.node_key = NULL;
+        request.node_key = NULL;
         hm_buf_clear(&error);
-        status = enroll_after_predecessor(&ask, &own->enrolled, &error);
+        status = enroll_after_predecessor(&request, &own->enrolled, &error);
     }
     hm_key_wipe(&present);
     if (!hm_went_well(status, &error)) {
@@ -458,12 +458,12 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
     apply_enrollment(own);
     own->token = *token;
     /* A new node gets the key that enrolled, so that enrolling and joining consume one use. */
-    hm_enroll_derive_key(&ask, own->seed.bytes);
+    hm_enroll_derive_key(&request, own->seed.bytes);
     own->setup.token = &own->token;
-    own->setup.seed = ask.node_key ? NULL : &own->seed;
+    own->setup.seed = request.node_key ? NULL : &own->seed;
     fprintf(own->setup.dry_run ? stderr : stdout, "  received the cluster key from %s\n",
             HM_ADDR_TEXT(&response->member));
-    if (ask.may_control && !is_configured && !response->becomes_control &&
+    if (request.may_control && !is_configured && !response->becomes_control &&
         response->control_total < 3 && !response->role_count) {
         hm_complain("this machine will not become a control node: other machines are about to, or "
                     "the token "
@@ -730,7 +730,7 @@ const struct hm_command hm_command_join = {
     .example = "hm1-...@10.0.0.1",
     .alone = true,
     .options = options,
-    .own_bytes = sizeof(struct join),
+    .context_bytes = sizeof(struct join),
     .option = parse_option,
     .check = check_join_options,
     .run = run_join,

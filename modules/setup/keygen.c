@@ -47,7 +47,7 @@ static bool write_files(const char *directory, const struct secret_file *files, 
     }
     for (size_t i = 0; i < count; i++) {
         build_path(directory, files[i].name, &path);
-        if (!hm_went_well(hm_keyfile_create(hm_buf_text(&path), files[i].text, &error), &error)) {
+        if (!hm_went_well(hm_key_file_create(hm_buf_text(&path), files[i].text, &error), &error)) {
             HM_EACH(files, i, written) {
                 unlink(build_path(directory, written->name, &path));
             }
@@ -111,7 +111,7 @@ static bool generate_plain_key(const char *file)
         hm_key_generate_random(&key);
         hm_key_format(&key, text);
         fputs(text, stdout);
-    } else if ((done = hm_went_well(hm_keyfile_generate(file, &key, &error), &error))) {
+    } else if ((done = hm_went_well(hm_key_file_generate(file, &key, &error), &error))) {
         printf("%s: key %08x\n", file, hm_key_id(&key));
     }
     hm_key_wipe(&key);

@@ -75,11 +75,11 @@ void hm_client_await_end(const struct hm_client *client)
 
 /* Returns this node's entry among the members with a role, pointing into `reply`. Returns NULL
  * if this node lacks the role. */
-static const struct hm_member_view *find_own(struct hm_client *client, const char *role, int *code,
-                                             struct hm_message *reply)
+static const struct hm_member_view *find_local_entry(struct hm_client *client, const char *role,
+                                                     int *code, struct hm_message *reply)
 {
     const struct hm_message query = HM_MSG(members_query, .role = hm_name_of(role));
-    *code = hm_client_ask(client, &query, 0, HM_MSG_members_reply, reply);
+    *code = hm_client_request(client, &query, 0, HM_MSG_members_reply, reply);
     return *code == EXIT_OK ? hm_client_find_self(&reply->members_reply) : NULL;
 }
 
@@ -89,7 +89,7 @@ static int run_hook(struct hm_client *client, const struct hm_admin_module *modu
 {
     int code = EXIT_OK;
     bool may_have_hook = !module->hooks || module->hooks->before_leave;
-    if (!may_have_hook || !find_own(client, module->name.text, &code, reply)) {
+    if (!may_have_hook || !find_local_entry(client, module->name.text, &code, reply)) {
         return code;
     }
     if (!module->hooks) {
@@ -113,8 +113,8 @@ int hm_client_leave(struct hm_client *client, struct hm_message *reply)
 {
     int code;
     /* The last control node cannot leave, so its roles must not give up their data. */
-    bool stays =
-        find_own(client, "control", &code, reply) && reply->members_reply.members_count == 1;
+    bool stays = find_local_entry(client, "control", &code, reply) &&
+                 reply->members_reply.members_count == 1;
     HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
     for (size_t i = 0; i < modules.count && code == EXIT_OK && !stays; i++) {
         code = run_hook(client, &modules.items[i], reply);

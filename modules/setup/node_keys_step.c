@@ -126,9 +126,9 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
 /* Writes the letter, unless it is unchanged. A later step restarts a node that is older than its
  * letter. `forgets` removes the node's list of trusted nodes, which may be newer than the state
  * of a restored cluster. `daemon` signs for its nginx node; if it is NULL, the token signs. */
-static enum hm_status put_letter(const struct data *data, const struct hm_setup *request,
-                                 const struct data *daemon, enum hm_endorsement_kind kind,
-                                 bool forgets, struct hm_buf *error)
+static enum hm_status write_endorsement(const struct data *data, const struct hm_setup *request,
+                                        const struct data *daemon, enum hm_endorsement_kind kind,
+                                        bool forgets, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, before);
@@ -178,7 +178,7 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
                                         request->renews_keys && request->seed, &data, &error)
                              : status;
     if (status == HM_OK && request->token) {
-        status = put_letter(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
+        status = write_endorsement(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }
@@ -210,9 +210,9 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     if (status == HM_OK && !is_alone) {
         bool forgets =
             (request->key && !plan->votes) || hm_setup_query_nginx(plan, NULL) == HM_DENIED;
-        status = put_letter(&data, request, &daemon, HM_ENDORSEMENT_NGINX, forgets, &error);
+        status = write_endorsement(&data, request, &daemon, HM_ENDORSEMENT_NGINX, forgets, &error);
     } else if (status == HM_OK && request->token) {
-        status = put_letter(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
+        status = write_endorsement(&data, request, NULL, HM_ENDORSEMENT_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }

@@ -60,11 +60,12 @@ int hm_setup_step_port(struct hm_setup_steps *steps)
 /* True if the node was started before its configuration or key was changed. */
 static bool is_outdated(const struct hm_setup_plan *plan, int pid)
 {
-    HM_LOCAL(hm_buf, letter);
-    hm_buf_printf(&letter, "%s/" HM_NODE_ENDORSEMENT_FILE, (const char *)plan->place.data.data);
-    const char *const files[] = {HM_SETUP_FILE,        HM_SETUP_BESIDE(HM_SETTINGS_BESIDE),
-                                 HM_SETUP_KEY,         HM_SETUP_VIP_RIGHTS,
-                                 hm_buf_text(&letter), NULL};
+    HM_LOCAL(hm_buf, endorsement);
+    hm_buf_printf(&endorsement, "%s/" HM_NODE_ENDORSEMENT_FILE,
+                  (const char *)plan->place.data.data);
+    const char *const files[] = {
+        HM_SETUP_FILE,       HM_SETUP_BESIDE(HM_SETTINGS_BESIDE), HM_SETUP_KEY,
+        HM_SETUP_VIP_RIGHTS, hm_buf_text(&endorsement),           NULL};
     return hm_process_is_older(pid, false, files);
 }
 
@@ -116,7 +117,7 @@ static void start_backups(struct hm_setup_steps *steps)
     }
 }
 
-static int await(const struct hm_setup_plan *plan)
+static int await_node(const struct hm_setup_plan *plan)
 {
     HM_LOCAL(hm_buf, why);
     uint32_t most_ms = plan->lost ? LOST_MS : READY_MS;
@@ -139,7 +140,7 @@ static int await(const struct hm_setup_plan *plan)
 
 /* True unless the running node is older than its files. Without systemd the user must restart
  * it. */
-static bool is_started_anew(const struct hm_setup_plan *plan)
+static bool has_current_files(const struct hm_setup_plan *plan)
 {
     struct hm_port_owner owner;
     bool outdated = hm_port_owners(HM_DAEMON_PORT, &owner, 1) == 1 && is_outdated(plan, owner.pid);
@@ -157,12 +158,12 @@ int hm_setup_step_node(struct hm_setup_steps *steps)
     }
     if (steps->plan->systemd) {
         int code = start_unit(steps);
-        code = code == EXIT_OK ? await(steps->plan) : code;
+        code = code == EXIT_OK ? await_node(steps->plan) : code;
         if (code == EXIT_OK && !steps->plan->request->backup) {
             start_backups(steps);
         }
         return code;
     }
-    steps->waits = !hm_setup_node_runs(steps->plan) || !is_started_anew(steps->plan);
-    return steps->waits ? EXIT_OK : await(steps->plan);
+    steps->waits = !hm_setup_node_runs(steps->plan) || !has_current_files(steps->plan);
+    return steps->waits ? EXIT_OK : await_node(steps->plan);
 }

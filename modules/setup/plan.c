@@ -19,8 +19,8 @@
 
 #define ZONE_DEFAULT "home.arpa"
 /* The first port to try for the node's DNS server if another server uses port 53. */
-#define ASIDE_PORT 5300
-#define HTTP_PORT  80
+#define ALTERNATE_PORT 5300
+#define HTTP_PORT      80
 
 const struct hm_setup_role_row hm_setup_roles[HM_SETUP_ROLE_COUNT] = {
     {"control", HM_SETUP_CONTROL}, {"dns", HM_SETUP_DNS},     {"host", HM_SETUP_HOST},
@@ -98,7 +98,7 @@ static void read_dns_settings(struct hm_setup_plan *plan)
 
 static enum hm_status read_configuration(struct hm_setup_plan *plan, struct hm_buf *error)
 {
-    plan->loader.own_only = true;
+    plan->loader.ignores_configured_paths = true;
     enum hm_status status = hm_settings_read(HM_SETUP_FILE, &plan->loader, &plan->settings, error);
     if (status == HM_OK) {
         status = hm_node_paths_find(&plan->settings, &plan->place, error);
@@ -192,7 +192,7 @@ static bool has_zone(const struct hm_setup_plan *plan, const char *zone)
 }
 
 /* Rejects options that contradict the configuration, which only the operator may change. */
-static enum hm_status compare(const struct hm_setup_plan *plan, struct hm_buf *error)
+static enum hm_status compare_with_config(const struct hm_setup_plan *plan, struct hm_buf *error)
 {
     const struct hm_setup *request = plan->request;
     unsigned missing = request->roles & ~plan->roles & ~(unsigned)HM_SETUP_NGINX;
@@ -317,7 +317,7 @@ static void find_busy(struct hm_setup_plan *plan)
 uint16_t hm_setup_free_dns_port(void)
 {
     struct hm_port_owner owner;
-    uint16_t port = ASIDE_PORT;
+    uint16_t port = ALTERNATE_PORT;
     while (hm_port_owners(port, &owner, 1) > 0) {
         port++;
     }
@@ -365,7 +365,7 @@ static enum hm_status check_modules(struct hm_setup_plan *plan, struct hm_buf *e
     return status;
 }
 
-static enum hm_status decide(struct hm_setup_plan *plan, struct hm_buf *error)
+static enum hm_status decide_plan(struct hm_setup_plan *plan, struct hm_buf *error)
 {
     choose_roles(plan);
     if (plan->request->join_count == 0 && !(plan->roles & HM_SETUP_CONTROL)) {
@@ -585,7 +585,8 @@ enum hm_status hm_setup_plan_make(const struct hm_setup *request, struct hm_setu
                                .systemd = hm_systemd_runs(),
                                .page = {.family = 4, .ip = {127, 0, 0, 1}, .port = HM_HTTP_PORT}};
     out->configured = access(HM_SETUP_FILE, F_OK) == 0;
-    enum hm_status status = out->configured ? read_configuration(out, error) : decide(out, error);
+    enum hm_status status =
+        out->configured ? read_configuration(out, error) : decide_plan(out, error);
     if (status == HM_OK) {
         status = check_backup(out, error);
     }
@@ -593,7 +594,7 @@ enum hm_status hm_setup_plan_make(const struct hm_setup *request, struct hm_setu
         status = check_key(out, error);
     }
     if (status == HM_OK && out->configured) {
-        status = compare(out, error);
+        status = compare_with_config(out, error);
         out->adds = request->backup ? (request->former | HM_SETUP_CONTROL) &
                                           ~(out->roles | (unsigned)HM_SETUP_NGINX)
                                     : 0;

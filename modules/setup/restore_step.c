@@ -34,7 +34,7 @@ int hm_setup_check_restore(const struct hm_setup_plan *plan)
 
 /* Restores into the data directory. A node that has lost its data and waits for a cluster is
  * stopped for that. */
-static int restore(struct hm_setup_steps *steps, const char *directory)
+static int restore_backup(struct hm_setup_steps *steps, const char *directory)
 {
     const struct hm_setup_plan *plan = steps->plan;
     struct hm_name names[HM_NODE_ROLES_MAX];
@@ -71,7 +71,7 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
                "it\n",
                directory);
     } else {
-        code = restore(steps, directory);
+        code = restore_backup(steps, directory);
     }
     if (code == EXIT_OK &&
         !hm_went_well(hm_disk_give(directory, steps->uid, steps->gid, &error), &error)) {

@@ -18,10 +18,10 @@ void hm_script_path(const char *name, struct hm_buf *out)
 
 int hm_become_script(const char *name, const char *verb, const char *const *words)
 {
-    const char *argv[HM_COMMAND_WORDS_MAX + 3] = {name, verb};
+    const char *argv[HM_COMMAND_ARGUMENTS_MAX + 3] = {name, verb};
     HM_LOCAL(hm_buf, path);
     hm_script_path(name, &path);
-    memcpy(argv + 2, words, HM_COMMAND_WORDS_MAX * sizeof *words);
+    memcpy(argv + 2, words, HM_COMMAND_ARGUMENTS_MAX * sizeof *words);
     fflush(stdout);
     execv(hm_buf_text(&path), (char *const *)argv);
     hm_complain("%s: %s", hm_buf_text(&path), strerror(errno));

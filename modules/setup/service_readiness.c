@@ -68,12 +68,12 @@ static enum hm_status query_and_close(struct hm_control_client *client, struct h
 {
     struct hm_message reply;
     HM_LOCAL(hm_arena, arena);
-    enum hm_status status = hm_control_ask(client, &HM_MSG(status_query), ANSWER_MS,
-                                           HM_MSG_status_reply, &arena, &reply);
+    enum hm_status status = hm_control_request(client, &HM_MSG(status_query), ANSWER_MS,
+                                               HM_MSG_status_reply, &arena, &reply);
     if (status == HM_OK) {
         hm_buf_set(why, reply.status_reply.verdict);
         status = (enum hm_status)reply.status_reply.status;
-        HM_EACH(reply.status_reply.facts, reply.status_reply.facts_count, field) {
+        HM_EACH(reply.status_reply.details, reply.status_reply.details_count, field) {
             enum hm_status refusal = hm_setup_read_refusal(field);
             status = refusal != HM_OK                                            ? refusal
                      : !hm_text_is(field->key, "phase")                          ? status
@@ -114,9 +114,9 @@ static bool reports_revocation(const char *socket)
     if (hm_control_connect(socket, &client, &error) != HM_OK) {
         return false;
     }
-    bool is_revoked = hm_control_ask(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply,
-                                     &arena, &reply) == HM_OK &&
-                      HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, field,
+    bool is_revoked = hm_control_request(&client, &HM_MSG(status_query), ANSWER_MS,
+                                         HM_MSG_status_reply, &arena, &reply) == HM_OK &&
+                      HM_FIND(reply.status_reply.details, reply.status_reply.details_count, field,
                               hm_text_is(field->key, "joining.revoked"));
     hm_control_close(&client);
     return is_revoked;
@@ -143,9 +143,9 @@ static bool reaches_control(const char *socket)
     if (hm_control_connect(socket, &client, &error) != HM_OK) {
         return false;
     }
-    bool reaches = hm_control_ask(&client, &HM_MSG(control_query), REFUSED_MS, HM_MSG_control_reply,
-                                  &arena, &reply) == HM_OK &&
-                   reply.control_reply.teller.size;
+    bool reaches = hm_control_request(&client, &HM_MSG(control_query), REFUSED_MS,
+                                      HM_MSG_control_reply, &arena, &reply) == HM_OK &&
+                   reply.control_reply.reporter.size;
     hm_control_close(&client);
     return reaches;
 }
@@ -315,9 +315,9 @@ static bool nginx_uses_stored_key(const struct hm_setup_plan *plan)
     if (hm_control_connect(hm_buf_text(&path), &client, &error) != HM_OK) {
         return false;
     }
-    bool uses = hm_control_ask(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply,
-                               &arena, &reply) == HM_OK &&
-                HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, field,
+    bool uses = hm_control_request(&client, &HM_MSG(status_query), ANSWER_MS, HM_MSG_status_reply,
+                                   &arena, &reply) == HM_OK &&
+                HM_FIND(reply.status_reply.details, reply.status_reply.details_count, field,
                         hm_text_is(field->key, "node_key") &&
                             hm_text_is(field->value, HM_ID_TEXT(&key.id)));
     hm_control_close(&client);

@@ -56,7 +56,7 @@ static void print_ports(const struct hm_setup_plan *plan)
 
 /* True if the node's DNS server uses another port although port 53 is free, as after another DNS
  * server was removed. */
-static bool is_aside_alone(const struct hm_setup_plan *plan)
+static bool has_needless_alternate_port(const struct hm_setup_plan *plan)
 {
     return plan->roles & HM_SETUP_DNS && plan->dns.port != 53 && hm_addr_is_none(&plan->busy.addr);
 }
@@ -99,7 +99,7 @@ static void print_next(const struct hm_setup_plan *plan)
            plan->roles & HM_SETUP_NGINX ? zone : "");
     if (plan->roles & HM_SETUP_DNS) {
         printf("dig @%s ", own);
-        if (is_aside_alone(plan)) {
+        if (has_needless_alternate_port(plan)) {
             printf("-p %u ", plan->dns.port);
         }
         printf("web.%s", zone);
@@ -156,7 +156,7 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
     print_ports(plan);
     print_next(plan);
     print_page(plan);
-    if (is_aside_alone(plan)) {
+    if (has_needless_alternate_port(plan)) {
         printf("  port 53 is free: clients query port 53, but the node uses another port. Delete "
                "`listen` under `dns`\n"
                "                   in " HM_SETUP_FILE ", then run `%s` again\n",

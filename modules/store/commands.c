@@ -66,7 +66,7 @@ static struct hm_name dataset_name(const struct hm_cli *cli)
     return name;
 }
 
-static struct hm_bytes word_bytes(const struct hm_cli *cli, size_t place)
+static struct hm_bytes argument_bytes(const struct hm_cli *cli, size_t place)
 {
     const char *word = hm_cli_arg(cli, place);
     return hm_bytes_of_text(word ? word : "");
@@ -74,7 +74,7 @@ static struct hm_bytes word_bytes(const struct hm_cli *cli, size_t place)
 
 /* ---- datasets ---- */
 
-static int manage(struct hm_cli *cli, enum hm_store_manage_what what, uint32_t copies)
+static int manage_dataset(struct hm_cli *cli, enum hm_store_manage_what what, uint32_t copies)
 {
     struct hm_store_message message =
         HM_STORE_MSG(store_manage, .what = (uint8_t)what, .dataset = dataset_name(cli),
@@ -117,7 +117,7 @@ static int run_create(struct hm_cli *cli)
 {
     uint32_t copies = 0;
     int code = read_number(cli, 'r', "replicas", HM_STORE_REPLICAS_MAX, &copies);
-    return code ? code : manage(cli, HM_STORE_CREATE, copies);
+    return code ? code : manage_dataset(cli, HM_STORE_CREATE, copies);
 }
 
 static int run_drop(struct hm_cli *cli)
@@ -125,17 +125,17 @@ static int run_drop(struct hm_cli *cli)
     char plan[160];
     snprintf(plan, sizeof plan, "This will delete dataset %.63s and all its rows from all nodes.",
              hm_cli_arg(cli, 0));
-    return hm_cli_confirm(cli, plan) ? manage(cli, HM_STORE_DROP, 0) : 1;
+    return hm_cli_confirm(cli, plan) ? manage_dataset(cli, HM_STORE_DROP, 0) : 1;
 }
 
 static int run_add(struct hm_cli *cli)
 {
-    return manage(cli, HM_STORE_ADD, 0);
+    return manage_dataset(cli, HM_STORE_ADD, 0);
 }
 
 static int run_remove(struct hm_cli *cli)
 {
-    return manage(cli, HM_STORE_REMOVE, 0);
+    return manage_dataset(cli, HM_STORE_REMOVE, 0);
 }
 
 static int run_status(struct hm_cli *cli)
@@ -161,10 +161,10 @@ static int run_status(struct hm_cli *cli)
     json_t *replica;
     size_t i;
     size_t j;
-    const char *asked = hm_cli_arg(cli, 0);
+    const char *requested = hm_cli_arg(cli, 0);
     struct hm_store_message one =
-        HM_STORE_MSG(store_manage, .dataset = asked ? dataset_name(cli) : (struct hm_name){0});
-    int code = request_store(cli, HM_STORE_REQUEST_STATUS, asked ? &one : NULL, 0, false, &all);
+        HM_STORE_MSG(store_manage, .dataset = requested ? dataset_name(cli) : (struct hm_name){0});
+    int code = request_store(cli, HM_STORE_REQUEST_STATUS, requested ? &one : NULL, 0, false, &all);
     if (code != 0) {
         return code;
     }
@@ -172,7 +172,7 @@ static int run_status(struct hm_cli *cli)
     hm_cli_json_array(cli, NULL);
     json_array_foreach(all, i, dataset) {
         const char *name = hm_json_text_at(dataset, "dataset");
-        if (asked && strcmp(name, asked) != 0) {
+        if (requested && strcmp(name, requested) != 0) {
             continue;
         }
         print_json(cli, dataset);
@@ -278,7 +278,7 @@ static int change_row(struct hm_cli *cli, enum hm_store_what what, json_t *row, 
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_store_change change = {
-        .what = (uint8_t)what, .key = word_bytes(cli, 1), .for_ms = for_ms};
+        .what = (uint8_t)what, .key = argument_bytes(cli, 1), .for_ms = for_ms};
     if (row) {
         change.row = hm_store_json_text(row, &arena);
     }
@@ -332,7 +332,7 @@ static void print_field(const json_t *value)
 static int run_get(struct hm_cli *cli)
 {
     struct hm_store_message message = HM_STORE_MSG(store_read, .dataset = dataset_name(cli),
-                                                   .single = true, .key = word_bytes(cli, 1));
+                                                   .single = true, .key = argument_bytes(cli, 1));
     const char *field = hm_cli_arg(cli, 2);
     json_auto_t *json = NULL;
     int code = request_store(cli, HM_STORE_REQUEST_READ, &message, WAIT_MS, !field, &json);
@@ -433,7 +433,7 @@ static int run_list(struct hm_cli *cli)
     static const char *const headings[] = {"KEY", "ROW", NULL};
     const char *by = hm_cli_option(cli, 'b');
     struct hm_store_read read = {.dataset = dataset_name(cli),
-                                 .key = word_bytes(cli, 1),
+                                 .key = argument_bytes(cli, 1),
                                  .by = hm_bytes_of_text(by ? by : "")};
     HM_LOCAL(hm_buf, version);
     int code = read_number(cli, 'n', "last", UINT32_MAX, &read.most);
@@ -456,7 +456,7 @@ static int run_export(struct hm_cli *cli)
 
 static int run_follow(struct hm_cli *cli)
 {
-    struct hm_store_read read = {.dataset = dataset_name(cli), .key = word_bytes(cli, 1)};
+    struct hm_store_read read = {.dataset = dataset_name(cli), .key = argument_bytes(cli, 1)};
     HM_LOCAL(hm_buf, version);
     int code;
     while ((code = read_rows(cli, &read, true, &version)) == 0 && !ferror(stdout)) {
@@ -469,7 +469,7 @@ static int run_follow(struct hm_cli *cli)
 static int run_query(struct hm_cli *cli)
 {
     struct hm_store_message message =
-        HM_STORE_MSG(store_read, .dataset = dataset_name(cli), .sql = word_bytes(cli, 1));
+        HM_STORE_MSG(store_read, .dataset = dataset_name(cli), .sql = argument_bytes(cli, 1));
     static json_t *json; /* owns the headings until the table is printed */
     const char *headings[COLUMNS_MAX + 1] = {NULL};
     json_t *item;

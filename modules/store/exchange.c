@@ -77,7 +77,7 @@ static void run_push(struct hm_store_job *job)
         job->files->lacks_changes = true;
         job->status = HM_NO_SPACE;
     } else if (job->status == HM_OK) {
-        job->status = hm_store_replica_take_push(&job->files->replica, hm_wall_ms(), push);
+        job->status = hm_store_replica_apply_push(&job->files->replica, hm_wall_ms(), push);
     }
 }
 
@@ -99,7 +99,7 @@ static void run_build_pull(struct hm_store_job *job)
 }
 
 /* Applies the response to a pull, or records that there was none. */
-static void run_take(struct hm_store_job *job)
+static void run_apply_pull(struct hm_store_job *job)
 {
     struct hm_store_replica *replica = &job->files->replica;
     uint64_t now_ms = hm_wall_ms();
@@ -116,7 +116,7 @@ static void run_take(struct hm_store_job *job)
         hm_store_replica_unanswered(replica);
     } else if (job->status == HM_OK) {
         job->pulls_again =
-            hm_store_replica_take(replica, job->list, now_ms, &job->message.store_pulled);
+            hm_store_replica_apply_pull(replica, job->list, now_ms, &job->message.store_pulled);
         if (!job->pulls_again && !hm_vector_covers(&replica->has, &job->message.store_pulled.has)) {
             job->status = HM_STALE; /* rejected, or newer changes exist: not in sync */
         }
@@ -225,13 +225,13 @@ void hm_store_finish_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *
         struct hm_store_job *job = *at;
         uint32_t copies = 1;
         bool may_rise = hm_module_now(ctx) < job->until;
-        bool is_asked = false;
+        bool is_requested = false;
         for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
             const struct hm_store_peer *peer = &dataset->peers[i];
             copies += i != dataset->own && peer->saved >= job->time;
-            is_asked |= i != dataset->own && peer->answered < job->time && !peer->is_offline;
+            is_requested |= i != dataset->own && peer->answered < job->time && !peer->is_offline;
         }
-        if (copies < job->wanted && may_rise && is_asked) {
+        if (copies < job->wanted && may_rise && is_requested) {
             at = &job->next;
         } else {
             *at = job->next;
@@ -388,7 +388,7 @@ static void on_pulled(struct hm_module_ctx *ctx, struct hm_store_job *job,
 {
     hm_buf_set(&job->body, reply->body);
     job->status = reply->status;
-    job->run = run_take;
+    job->run = run_apply_pull;
     job->done = end_pull;
     hm_store_add_job(ctx, job);
 }
@@ -412,7 +412,7 @@ void hm_store_pull(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset, 
         struct hm_store_job *job = hm_store_job_new(dataset, run_build_pull, send_pull);
         job->peer = peer;
         dataset->is_pulling = true;
-        dataset->asked = peer;
+        dataset->requested = peer;
         hm_store_add_job(ctx, job);
     }
 }
@@ -422,7 +422,7 @@ void hm_store_exchange(struct hm_module_ctx *ctx, struct hm_store_dataset *datas
     size_t count = dataset->record.dataset.replicas_count;
     if (dataset->files) {
         hm_store_add_job(ctx, hm_store_job_new(dataset, run_tick, end_tick));
-        size_t peer = (dataset->asked + 1) % count;
+        size_t peer = (dataset->requested + 1) % count;
         peer = peer == dataset->own ? (peer + 1) % count : peer;
         if (peer != dataset->own) {
             hm_store_pull(ctx, dataset, peer);

@@ -79,8 +79,8 @@ static json_t *text_between(sqlite3_stmt *statement)
 /* Computes the new position. Returns NULL if none is available, for example between rows with
  * equal positions, or if the search timed out. A position is a string, and so cannot sort before a
  * number. */
-static json_t *find_place(struct hm_store_file *file, const struct hm_store_change *change,
-                          struct hm_bytes list, int64_t now_ms)
+static json_t *compute_position(struct hm_store_file *file, const struct hm_store_change *change,
+                                struct hm_bytes list, int64_t now_ms)
 {
 #define BEHIND "(SELECT fields(cells, ?1) FROM kept WHERE key = ?6 AND ends > ?4)"
     HM_LOCAL(hm_buf, by);
@@ -104,8 +104,8 @@ static json_t *find_place(struct hm_store_file *file, const struct hm_store_chan
     return place;
 }
 
-static enum hm_status set_place(struct hm_store_file *file, struct hm_store_change *change,
-                                int64_t now_ms, struct hm_arena *arena, struct hm_buf *why)
+static enum hm_status set_position(struct hm_store_file *file, struct hm_store_change *change,
+                                   int64_t now_ms, struct hm_arena *arena, struct hm_buf *why)
 {
     const uint8_t *colon = memrchr(change->key.data, ':', change->key.size);
     struct hm_bytes list = {change->key.data, colon ? (size_t)(colon - change->key.data) + 1 : 0};
@@ -115,7 +115,7 @@ static enum hm_status set_place(struct hm_store_file *file, struct hm_store_chan
                       HM_TEXT(change->behind));
         return HM_NOT_FOUND;
     }
-    json_t *place = find_place(file, change, list, now_ms);
+    json_t *place = compute_position(file, change, list, now_ms);
     enum hm_status status = hm_store_file_error(file);
     if (!place) {
         hm_buf_printf(why,
@@ -143,7 +143,7 @@ enum hm_status hm_list_order_set(struct hm_store_file *file, struct hm_store_wri
     enum hm_status status = HM_OK;
     for (uint32_t i = 0; i < write->changes_count && status == HM_OK; i++) {
         if (write->changes[i].by.size) {
-            status = set_place(file, &write->changes[i], now_ms, arena, why);
+            status = set_position(file, &write->changes[i], now_ms, arena, why);
         }
     }
     return status;

@@ -17,17 +17,17 @@
 
 #define START_MS     1000u        /* process startup on a busy machine */
 #define MEMORY_BYTES (160u << 20) /* SQLite's heap plus the result */
-#define SAID_BYTES   (2u << 20)   /* a result has at most about 900 KiB */
+#define OUTPUT_BYTES (2u << 20)   /* a result has at most about 900 KiB */
 
 /* ---- in the node ---- */
 
 /* Sends the SQL and reads the process's output until EOF. Returns false on timeout or excess
  * output. */
-static bool talk(int end, struct hm_bytes sql, struct hm_buf *said)
+static bool exchange_with_process(int end, struct hm_bytes sql, struct hm_buf *said)
 {
     hm_ms until = hm_now_ms() + HM_STORE_SLOW_MS + START_MS;
     size_t sent = 0;
-    for (hm_ms now; (now = hm_now_ms()) < until && said->size < SAID_BYTES;) {
+    for (hm_ms now; (now = hm_now_ms()) < until && said->size < OUTPUT_BYTES;) {
         struct pollfd ready = {end, (short)(POLLIN | (sent < sql.size ? POLLOUT : 0)), 0};
         if (poll(&ready, 1, (int)(until - now)) > 0 && (ready.revents & POLLOUT)) {
             ssize_t size = send(end, sql.data + sent, sql.size - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -66,7 +66,7 @@ enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql, struct 
         hm_buf_printf(why, "cannot start the SQL query process: %s", strerror(error));
         return HM_IO;
     }
-    bool is_done = talk(ends[0], sql, &said);
+    bool is_done = exchange_with_process(ends[0], sql, &said);
     close(ends[0]);
     if (!is_done) {
         (void)kill(pid, SIGKILL);

@@ -14,11 +14,11 @@
 #define PAGE_BYTES (HM_ROW_BYTES_MAX + (88u << 10)) /* size of a pull response */
 /* Larger changes are announced without rows, and the peers pull them page by page. Peers pull
  * every second, so a slower push would transfer the rows twice. */
-#define PUSH_BYTES    (128u << 10)
-#define PAGE_ROWS     8192u  /* rows scanned per pull response */
-#define HEARD_MS      10000u /* time without contact until a peer is offline */
-#define NAMED_BYTES   200u   /* key bytes shown in an error */
-#define ENDED_AT_ONCE 1000   /* expired rows deleted per tick */
+#define PUSH_BYTES         (128u << 10)
+#define PAGE_ROWS          8192u  /* rows scanned per pull response */
+#define CONTACT_TIMEOUT_MS 10000u /* time without contact until a peer is offline */
+#define NAMED_BYTES        200u   /* key bytes shown in an error */
+#define ENDED_AT_ONCE      1000   /* expired rows deleted per tick */
 /* Capacity of message store_row: every replica may have set different fields. Only forged
  * changes exceed it. */
 #define ROW_CELLS_MAX (HM_STORE_REPLICAS_MAX * (HM_ROW_FIELDS_MAX + 6))
@@ -60,16 +60,16 @@ static bool is_ahead(struct hm_store_replica *replica, uint64_t time, uint64_t n
     bool is_alone = replica->has.sum && !replica->must_copy;
     HM_EACH(replica->others, replica->other_count, other) {
         if (other->number == HM_STORE_NUMBER(time)) {
-            other->told = time;
+            other->reported = time;
         } else {
-            is_alone &= HM_STORE_MS(other->told) <= most;
+            is_alone &= HM_STORE_MS(other->reported) <= most;
         }
     }
     return is_alone && HM_STORE_MS(time) > most;
 }
 
 /* Records in the version vector that this replica has all of its own changes up to now. */
-static void raise_own(struct hm_store_replica *replica, uint64_t now_ms)
+static void raise_local_version(struct hm_store_replica *replica, uint64_t now_ms)
 {
     if (replica->has.writer) {
         hm_vector_raise(&replica->has, replica->has.writer, give_time(replica, now_ms), 0);
@@ -451,8 +451,8 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
 
 /* Merges the changes that this replica lacks. If a peer created a previously unknown row one
  * step (UNKNOWN_ROW_BITS) later, the fields written here are carried over into that incarnation. */
-static void take_row(struct hm_store_replica *replica, uint64_t now_ms,
-                     const struct hm_store_row *row)
+static void apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
+                              const struct hm_store_row *row)
 {
     const uint64_t step = UINT64_C(1) << UNKNOWN_ROW_BITS;
     uint64_t unused;
@@ -479,8 +479,8 @@ static void take_row(struct hm_store_replica *replica, uint64_t now_ms,
     }
 }
 
-enum hm_status hm_store_replica_take_push(struct hm_store_replica *replica, uint64_t now_ms,
-                                          const struct hm_store_push *push)
+enum hm_status hm_store_replica_apply_push(struct hm_store_replica *replica, uint64_t now_ms,
+                                           const struct hm_store_push *push)
 {
     if (push->dataset != replica->dataset || push->list != replica->list) {
         return HM_STALE_EPOCH;
@@ -502,7 +502,7 @@ enum hm_status hm_store_replica_take_push(struct hm_store_replica *replica, uint
         return HM_OK;
     }
     for (uint32_t i = 0; i < push->rows_count; i++) {
-        take_row(replica, now_ms, &push->rows[i]);
+        apply_row_changes(replica, now_ms, &push->rows[i]);
     }
     hm_vector_raise(&replica->has, push->writer, push->time, push->time);
     replica->last = hm_max(replica->last, push->time);
@@ -517,7 +517,7 @@ void hm_store_replica_build_pull(struct hm_store_replica *replica, uint64_t now_
                      .copies = replica->must_copy, .next_time = replica->next_time,
                      .next_cell = replica->next_cell, .next_key = hm_buf_view(&replica->next_key));
     if (!replica->must_copy) {
-        raise_own(replica, now_ms);
+        raise_local_version(replica, now_ms);
         message.store_pull.has = replica->has;
     }
     replica->is_pulling = true;
@@ -607,7 +607,7 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
     if (replica->must_copy) {
         return HM_NOT_READY;
     }
-    raise_own(replica, now_ms);
+    raise_local_version(replica, now_ms);
     uint64_t after = pull->copies ? 0 : hm_vector_lacks_after(&replica->has, &pull->has);
     pulled->copy = !pull->copies && hm_vector_needs_copy(&replica->has, &pull->has);
     if (!pulled->copy && after != UINT64_MAX) {
@@ -641,8 +641,8 @@ static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
     return true;
 }
 
-bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint64_t now_ms,
-                           const struct hm_store_pulled *pulled)
+bool hm_store_replica_apply_pull(struct hm_store_replica *replica, uint64_t list, uint64_t now_ms,
+                                 const struct hm_store_pulled *pulled)
 {
     bool is_first = replica->next_time == 0;
     if (!replica->is_pulling || list != replica->list) {
@@ -668,7 +668,7 @@ bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint
         hm_vector_copy(&replica->taken, &pulled->has);
     }
     for (uint32_t i = 0; i < pulled->rows_count; i++) {
-        take_row(replica, now_ms, &pulled->rows[i]);
+        apply_row_changes(replica, now_ms, &pulled->rows[i]);
     }
     replica->next_time = pulled->next_time;
     replica->next_cell = pulled->next_cell;
@@ -705,7 +705,7 @@ void hm_store_replica_refused(struct hm_store_replica *replica, uint64_t now_ms)
 {
     bool was_ahead = HM_STORE_MS(replica->last) > now_ms + AHEAD_MS;
     for (size_t i = 0; i < replica->other_count; i++) { /* not if a peer is also ahead */
-        was_ahead &= HM_STORE_MS(replica->others[i].told) <= now_ms + AHEAD_MS;
+        was_ahead &= HM_STORE_MS(replica->others[i].reported) <= now_ms + AHEAD_MS;
     }
     hm_store_replica_unanswered(replica);
     replica->must_copy |= was_ahead;
@@ -794,12 +794,13 @@ void hm_store_replica_tick(struct hm_store_replica *replica, uint64_t now_ms)
     if (replica->must_copy) {
         return;
     }
-    raise_own(replica, now_ms);
+    raise_local_version(replica, now_ms);
     HM_EACH(replica->others, replica->other_count, other) {
         if (other->contact_ms) {
             all[count++] = &other->has;
         }
-        is_first &= other->number > replica->number || other->contact_ms + HEARD_MS < now_ms;
+        is_first &=
+            other->number > replica->number || other->contact_ms + CONTACT_TIMEOUT_MS < now_ms;
     }
     if (count == replica->other_count + 1) {
         replica->has.stable = hm_max(replica->has.stable, hm_vector_stable(all, count));

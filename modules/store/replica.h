@@ -24,7 +24,7 @@
 struct hm_store_replica_other {
     uint8_t number;
     uint64_t contact_ms;        /* last contact; 0 if none since the list changed */
-    uint64_t told;              /* its latest timestamp, even if rejected */
+    uint64_t reported;          /* its latest timestamp, even if rejected */
     bool differs;               /* it has the same changes but different rows */
     struct hm_store_vector has; /* valid if `contact_ms` is set */
 };
@@ -82,14 +82,14 @@ HM_MUST_USE enum hm_status hm_store_replica_commit(struct hm_store_replica *repl
 /* Applies a peer's push. Returns HM_CONFLICT if earlier changes must be pulled first,
  * HM_STALE_EPOCH if the replica lists differ, HM_STALE if the peer's clock is too far ahead, or
  * HM_TOO_LARGE if the version vector is full. */
-HM_MUST_USE enum hm_status hm_store_replica_take_push(struct hm_store_replica *replica,
-                                                      uint64_t now_ms,
-                                                      const struct hm_store_push *push);
+HM_MUST_USE enum hm_status hm_store_replica_apply_push(struct hm_store_replica *replica,
+                                                       uint64_t now_ms,
+                                                       const struct hm_store_push *push);
 /* Appends a store_pull request for a peer. */
 void hm_store_replica_build_pull(struct hm_store_replica *replica, uint64_t now_ms,
                                  struct hm_buf *out);
 /* Appends the store_pulled response to a pull. Returns HM_NOT_READY during a resync; the other
- * errors are as for hm_store_replica_take_push. */
+ * errors are as for hm_store_replica_apply_push. */
 HM_MUST_USE enum hm_status hm_store_replica_answer(struct hm_store_replica *replica,
                                                    uint64_t now_ms,
                                                    const struct hm_store_pull *pull,
@@ -97,8 +97,8 @@ HM_MUST_USE enum hm_status hm_store_replica_answer(struct hm_store_replica *repl
 /* Applies the response to a pull that was sent under the replica list `list`. Returns true if
  * the caller should pull from the same peer again immediately, because there is more data or the
  * response was stale. */
-bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint64_t now_ms,
-                           const struct hm_store_pulled *pulled);
+bool hm_store_replica_apply_pull(struct hm_store_replica *replica, uint64_t list, uint64_t now_ms,
+                                 const struct hm_store_pulled *pulled);
 /* Abandons the current pull, after a timeout or a stale response. The next pull starts over. */
 void hm_store_replica_unanswered(struct hm_store_replica *replica);
 /* Returns the latest expiry time (Unix milliseconds) among expired rows that are not deleted

@@ -274,8 +274,8 @@ void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_resync)
 
 /* ---- choosing nodes ---- */
 
-static bool locate(const struct hm_module_ctx *ctx, const struct hm_name *node,
-                   struct hm_location *out)
+static bool locate_node(const struct hm_module_ctx *ctx, const struct hm_name *node,
+                        struct hm_location *out)
 {
     struct hm_module_host host;
     return hm_module_find_host(ctx, node, &host) &&
@@ -289,11 +289,11 @@ static double distance_km(const struct hm_module_ctx *ctx, const struct hm_name 
     struct hm_location here;
     struct hm_location there;
     double nearest = 1e9;
-    if (!locate(ctx, node, &here)) {
+    if (!locate_node(ctx, node, &here)) {
         return 0;
     }
     for (uint32_t i = 0; i < dataset->replicas_count; i++) {
-        if (locate(ctx, &dataset->replicas[i].name, &there)) {
+        if (locate_node(ctx, &dataset->replicas[i].name, &there)) {
             double distance = hm_location_distance_km(&here, &there);
             nearest = distance < nearest ? distance : nearest;
         }
@@ -440,16 +440,16 @@ struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const st
 
 /* Applies a command to the draft. On HM_OK, the caller writes the draft. */
 static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft *draft,
-                                   const struct hm_store_manage *asked, struct hm_buf *why)
+                                   const struct hm_store_manage *requested, struct hm_buf *why)
 {
     struct hm_dataset *dataset = &draft->dataset;
-    const char *name = asked->dataset.text;
+    const char *name = requested->dataset.text;
     size_t place = 0;
     while (place < dataset->replicas_count &&
-           !hm_name_equal(&dataset->replicas[place].name, &asked->node)) {
+           !hm_name_equal(&dataset->replicas[place].name, &requested->node)) {
         place++;
     }
-    switch (asked->what) {
+    switch (requested->what) {
     case HM_STORE_CREATE:
         /* A record with replicas and without an id is forged, and counts as a dropped dataset. */
         dataset->replicas_count = dataset->id ? dataset->replicas_count : 0;
@@ -463,7 +463,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
             }
             return HM_EXISTS;
         }
-        dataset->copies = asked->copies ? asked->copies : COPIES;
+        dataset->copies = requested->copies ? requested->copies : COPIES;
         randombytes_buf(&dataset->id, sizeof dataset->id);
         while (dataset->replicas_count < dataset->copies &&
                add_replica(ctx, draft, &(struct hm_name){0}, 0)) {
@@ -478,8 +478,8 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         return HM_OK;
     case HM_STORE_ADD:
         if (place < dataset->replicas_count ||
-            !add_replica(ctx, draft, &asked->node, (uint32_t)(hm_wall_ms() / 1000))) {
-            hm_buf_printf(why, "%s %s", asked->node.text,
+            !add_replica(ctx, draft, &requested->node, (uint32_t)(hm_wall_ms() / 1000))) {
+            hm_buf_printf(why, "%s %s", requested->node.text,
                           place < dataset->replicas_count ? "already has a replica"
                                                           : "is not a member with the store role");
             return HM_BAD_ARGUMENT;
@@ -489,13 +489,13 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
     default:
         if (place == dataset->replicas_count || dataset->replicas_count == 1) {
             hm_buf_printf(
-                why, "%s %s", asked->node.text,
+                why, "%s %s", requested->node.text,
                 place == dataset->replicas_count
                     ? "has no replica of this dataset"
                     : "has the only replica: to delete the dataset, run `hivemind store drop`");
             return HM_BAD_ARGUMENT;
         }
-        if (!asked->copies && hm_module_find_member(ctx, &draft->replicas[place].node)) {
+        if (!requested->copies && hm_module_find_member(ctx, &draft->replicas[place].node)) {
             dataset->copies = (uint8_t)(dataset->replicas_count - 1);
         } /* otherwise another node replaces it */
         remove_replica(draft, place);
@@ -555,37 +555,38 @@ static void end_manage(struct hm_module_ctx *ctx, struct hm_store_job *job,
 void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     struct hm_store *store = hm_module_state(ctx);
-    const struct hm_store_manage *asked = &job->message.store_manage;
+    const struct hm_store_manage *requested = &job->message.store_manage;
     struct draft draft;
     if (!hm_store_read_body(job, HM_KIND_store_manage)) {
         hm_store_end(ctx, job);
         return;
     }
-    const struct hm_store_dataset *dataset = find_dataset(store, &asked->dataset);
+    const struct hm_store_dataset *dataset = find_dataset(store, &requested->dataset);
     begin_draft(&draft, dataset);
-    if (!hm_name_is_label(&asked->dataset)) {
+    if (!hm_name_is_label(&requested->dataset)) {
         job->status = HM_BAD_ARGUMENT;
         hm_buf_append_text(&job->why, "invalid dataset name: use at most 63 letters, digits and "
                                       "hyphens, with no hyphen at the start or end");
-    } else if (asked->what == HM_STORE_CREATE || hm_store_look_up(store, &asked->dataset, job)) {
-        job->status = change_draft(ctx, &draft, asked, &job->why);
+    } else if (requested->what == HM_STORE_CREATE ||
+               hm_store_look_up(store, &requested->dataset, job)) {
+        job->status = change_draft(ctx, &draft, requested, &job->why);
     }
     if (job->status != HM_OK) {
         hm_store_end(ctx, job);
         return;
     }
-    if (asked->what == HM_STORE_REMOVE && !may_remove(dataset, &asked->node)) {
-        job->dataset = find_dataset(store, &asked->dataset);
+    if (requested->what == HM_STORE_REMOVE && !may_remove(dataset, &requested->node)) {
+        job->dataset = find_dataset(store, &requested->dataset);
         hm_store_forward_job(ctx, job);
         return;
     }
-    describe_replicas(&asked->dataset, &draft.dataset, &job->answer);
+    describe_replicas(&requested->dataset, &draft.dataset, &job->answer);
     /* A dataset whose file cannot be opened has no index, but can still be dropped. */
     const struct hm_module_record *record =
-        hm_role_record(ctx, HM_STORE_SCOPE, hm_name_bytes(&asked->dataset));
+        hm_role_record(ctx, HM_STORE_SCOPE, hm_name_bytes(&requested->dataset));
     uint64_t index = dataset ? dataset->index : 0;
-    index = !index && record && asked->what == HM_STORE_DROP ? record->index : index;
-    job->call = write_draft(ctx, &asked->dataset, index, &draft);
+    index = !index && record && requested->what == HM_STORE_DROP ? record->index : index;
+    job->call = write_draft(ctx, &requested->dataset, index, &draft);
     job->answered = end_manage;
     job->next = store->called;
     store->called = job;
@@ -792,7 +793,7 @@ static void describe_replica(const struct hm_module_ctx *ctx,
                       (unsigned long long)(now > heard + DELAY_MS ? now - heard : 0),
                       peer->response_us / 1e3, peer->errors / 1e6, (unsigned long long)heard);
     }
-    if (locate(ctx, &replica->name, &location)) {
+    if (locate_node(ctx, &replica->name, &location)) {
         hm_buf_printf(out, ",\"location\":\"%.10g,%.10g\"", location.latitude, location.longitude);
     }
     hm_buf_append_text(out, "}");

@@ -54,7 +54,7 @@ static bool is_deeper(const json_t *json, unsigned levels)
     return is_deep;
 }
 
-static bool take_mark(struct hm_bytes *json, char mark)
+static bool consume_mark(struct hm_bytes *json, char mark)
 {
     while (json->size && json->data[0] == ' ') {
         *json = (struct hm_bytes){json->data + 1, json->size - 1};
@@ -65,9 +65,9 @@ static bool take_mark(struct hm_bytes *json, char mark)
     return is_there;
 }
 
-static bool take_plain(struct hm_bytes *json, struct hm_bytes *value)
+static bool consume_plain(struct hm_bytes *json, struct hm_bytes *value)
 {
-    (void)take_mark(json, ' ');
+    (void)consume_mark(json, ' ');
     *value = (struct hm_bytes){json->data, plain_size(*json)};
     json->data += value->size;
     json->size -= value->size;
@@ -80,16 +80,16 @@ static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct 
     size_t most = hm_min(json.size / 5, HM_ROW_FIELDS_MAX); /* the shortest field is "a":1 */
     out->cells = hm_arena_alloc(arena, most + 1, sizeof *out->cells);
     out->cells_count = 1; /* cell 0 is the head */
-    bool goes_on = take_mark(&json, '{');
+    bool goes_on = consume_mark(&json, '{');
     while (goes_on) {
         struct hm_store_cell *cell = &out->cells[out->cells_count];
-        if (out->cells_count++ > most || !take_plain(&json, &cell->name) ||
+        if (out->cells_count++ > most || !consume_plain(&json, &cell->name) ||
             cell->name.data[0] != '"' || cell->name.size == 2 ||
-            cell->name.size > HM_ROW_NAME_BYTES_MAX + 2 || !take_mark(&json, ':') ||
-            !take_plain(&json, &cell->value)) {
+            cell->name.size > HM_ROW_NAME_BYTES_MAX + 2 || !consume_mark(&json, ':') ||
+            !consume_plain(&json, &cell->value)) {
             return false;
         }
-        goes_on = take_mark(&json, ',');
+        goes_on = consume_mark(&json, ',');
     }
     HM_SORT(out->cells, out->cells_count, order_cells);
     for (uint32_t i = 1; i < out->cells_count; i++) {
@@ -97,7 +97,7 @@ static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct 
             return false; /* duplicate field name */
         }
     }
-    return out->cells_count > 1 && take_mark(&json, '}') && json.size == 0;
+    return out->cells_count > 1 && consume_mark(&json, '}') && json.size == 0;
 }
 
 enum hm_status hm_row_read_change(const struct hm_store_change *change, int64_t now_ms,

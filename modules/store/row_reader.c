@@ -54,13 +54,13 @@ static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_sto
 #define KEYED                                                                                  \
     "SELECT key, fields(cells) FROM kept WHERE key >= ? AND key > ? AND key < ? AND ends > ? " \
     "ORDER BY "
-#define PLACE       "ifnull(fields(cells, ?1), -9e999)"
-#define PLACE_OF(n) "((SELECT " PLACE " FROM kept WHERE key = " n " AND ends > ?4), " n ")"
+#define PLACE         "ifnull(fields(cells, ?1), -9e999)"
+#define COUNTER_OF(n) "((SELECT " PLACE " FROM kept WHERE key = " n " AND ends > ?4), " n ")"
 #define PLACED                                                                                    \
     "SELECT key, (SELECT fields(cells) FROM kept WHERE key = list.key) FROM (SELECT key FROM "    \
     "(SELECT key, " PLACE " AS place FROM kept WHERE key >= ?2 AND key < ?3 AND ends > ?4 LIMIT " \
-    "-1) WHERE (?5 = '' OR (place, key) > " PLACE_OF(                                             \
-        "?5") ") AND (?6 = '' OR (place, key) < " PLACE_OF("?6") ") ORDER BY "
+    "-1) WHERE (?5 = '' OR (place, key) > " COUNTER_OF(                                           \
+        "?5") ") AND (?6 = '' OR (place, key) < " COUNTER_OF("?6") ") ORDER BY "
     int64_t most = hm_min(read->most ? read->most : UINT32_MAX, ANSWER_ROWS_MAX);
     hm_buf_append(end, read->key.data, read->key.size);
     hm_put_u8(end, 0xff); /* sorts after all UTF-8 */
@@ -213,8 +213,8 @@ enum hm_status hm_reader_answer(struct hm_store_file *file, const struct hm_stor
 
 /* ---- client SQL queries ---- */
 
-static int permit(void *unused, int action, const char *first, const char *second,
-                  const char *database, const char *trigger)
+static int authorize_action(void *unused, int action, const char *first, const char *second,
+                            const char *database, const char *trigger)
 {
     (void)unused, (void)first, (void)second, (void)database, (void)trigger;
     return action == SQLITE_SELECT || action == SQLITE_READ || action == SQLITE_RECURSIVE ||
@@ -254,7 +254,7 @@ enum hm_status hm_reader_query(struct hm_store_file *file, struct hm_bytes sql, 
         NULL, NULL, NULL);
     /* Otherwise fts3_tokenizer() exposes and accepts function pointers. */
     sqlite3_db_config(file->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
-    sqlite3_set_authorizer(file->db, permit, NULL);
+    sqlite3_set_authorizer(file->db, authorize_action, NULL);
     hm_store_file_limit(file, HM_STORE_SLOW_MS);
     int result =
         sqlite3_prepare_v2(file->db, (const char *)sql.data, (int)sql.size, &statement, NULL);

@@ -58,7 +58,7 @@ struct hm_store_dataset {
     uint64_t writes;
     struct hm_store_peer peers[HM_STORE_REPLICAS_MAX]; /* in the order of the record */
     bool is_pulling;                                   /* a pull is in flight */
-    size_t asked;                                      /* the peer of the last pull */
+    size_t requested;                                  /* the peer of the last pull */
     size_t answered_last;             /* the peer that last served a forwarded request */
     uint64_t passed_ms;               /* Unix time of that, if not ready locally */
     bool is_healing;                  /* a peer is back, so pull from the next one now */

@@ -99,12 +99,13 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
         answered(ctx, job, &(struct hm_reply){.status = HM_UNREACHABLE});
         return;
     }
-    struct hm_outgoing_request ask = {.role = HM_STORE_ROLE,
-                                      .node = job->dataset->record.dataset.replicas[job->peer].node,
-                                      .number = number,
-                                      .body = body,
-                                      .timeout_ms = timeout_ms};
-    enum hm_status status = hm_module_request(ctx, &ask, &job->call);
+    struct hm_outgoing_request request = {.role = HM_STORE_ROLE,
+                                          .node =
+                                              job->dataset->record.dataset.replicas[job->peer].node,
+                                          .number = number,
+                                          .body = body,
+                                          .timeout_ms = timeout_ms};
+    enum hm_status status = hm_module_request(ctx, &request, &job->call);
     if (status != HM_OK) {
         answered(ctx, job, &(struct hm_reply){.status = status});
         return;
@@ -116,7 +117,8 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
 }
 
 /* Updates a peer's moving averages, which cover about ten responses. */
-static void measure(struct hm_store_dataset *dataset, size_t place, bool answered, hm_ms took_ms)
+static void update_peer_averages(struct hm_store_dataset *dataset, size_t place, bool answered,
+                                 hm_ms took_ms)
 {
     struct hm_store_peer *peer = &dataset->peers[place];
     uint32_t error = answered ? 0 : 1000000;
@@ -151,10 +153,10 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
             }
             peer->clock_at = reply->index ? hm_now_ms() : peer->clock_at;
             peer->clock_ahead = reply->index ? reply->index - peer->clock_at : peer->clock_ahead;
-            measure(job->dataset, job->peer,
-                    reply->status != HM_TIMEOUT && reply->status != HM_UNREACHABLE &&
-                        (reply->status != HM_NOT_FOUND || job->token),
-                    hm_module_now(ctx) - job->called_at);
+            update_peer_averages(job->dataset, job->peer,
+                                 reply->status != HM_TIMEOUT && reply->status != HM_UNREACHABLE &&
+                                     (reply->status != HM_NOT_FOUND || job->token),
+                                 hm_module_now(ctx) - job->called_at);
         }
         job->answered(ctx, job, reply);
     }

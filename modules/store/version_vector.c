@@ -26,11 +26,11 @@ uint64_t hm_vector_known(const struct hm_store_vector *vector, uint64_t writer)
 }
 
 uint64_t hm_vector_lacks_after(const struct hm_store_vector *vector,
-                               const struct hm_store_vector *asker)
+                               const struct hm_store_vector *requester)
 {
-    uint64_t after = asker->stable < vector->ended ? asker->stable : UINT64_MAX;
+    uint64_t after = requester->stable < vector->ended ? requester->stable : UINT64_MAX;
     for (uint32_t i = 0; i < vector->writers_count; i++) {
-        uint64_t has = hm_vector_known(asker, vector->writers[i].writer);
+        uint64_t has = hm_vector_known(requester, vector->writers[i].writer);
         if (has < vector->writers[i].wrote) {
             after = hm_min(after, has);
         }
@@ -70,18 +70,20 @@ static bool went_on_alone(const struct hm_store_vector *vector, const struct hm_
                     HM_STORE_NUMBER(known->writer) != own && known->known >= other->stable);
 }
 
-bool hm_vector_needs_copy(const struct hm_store_vector *vector, const struct hm_store_vector *asker)
+bool hm_vector_needs_copy(const struct hm_store_vector *vector,
+                          const struct hm_store_vector *requester)
 {
     /* A client's version has no writer, and stores `ended` in `stable`. */
-    if (asker->writer && (went_on_alone(vector, asker) || went_on_alone(asker, vector))) {
-        return vector->stable < asker->stable;
+    if (requester->writer &&
+        (went_on_alone(vector, requester) || went_on_alone(requester, vector))) {
+        return vector->stable < requester->stable;
     }
-    if (asker->stable < hm_min(vector->forgotten, vector->ended) ||
-        (asker->writer && hm_vector_is_rolled_back(vector, asker->writer))) {
+    if (requester->stable < hm_min(vector->forgotten, vector->ended) ||
+        (requester->writer && hm_vector_is_rolled_back(vector, requester->writer))) {
         return true;
     }
     return HM_FIND(vector->writers, vector->writers_count, known,
-                   hm_vector_known(asker, known->writer) <
+                   hm_vector_known(requester, known->writer) <
                        hm_min(vector->forgotten, known->wrote)) != NULL;
 }
 
@@ -222,20 +224,20 @@ void hm_vector_fini(struct hm_store_vector *vector)
 
 void hm_vector_print(const struct hm_store_vector *vector, struct hm_buf *out)
 {
-    struct hm_store_vector told = {.stable = vector->ended};
+    struct hm_store_vector reported = {.stable = vector->ended};
     HM_LOCAL(hm_buf, bytes);
     for (uint32_t i = 0; i < vector->writers_count; i++) {
         uint64_t wrote = vector->writers[i].wrote;
         if (wrote) {
-            hm_vector_raise(&told, vector->writers[i].writer, 0, wrote);
+            hm_vector_raise(&reported, vector->writers[i].writer, 0, wrote);
         }
     }
-    struct hm_store_message message = {.kind = HM_KIND_store_vector, .store_vector = told};
+    struct hm_store_message message = {.kind = HM_KIND_store_vector, .store_vector = reported};
     hm_store_encode(&bytes, &message);
     size_t size = sodium_base64_encoded_len(bytes.size, BASE64);
     sodium_bin2base64((char *)hm_buf_extend(out, size), size, bytes.data, bytes.size, BASE64);
     out->size--; /* drop the terminating NUL */
-    hm_vector_fini(&told);
+    hm_vector_fini(&reported);
 }
 
 bool hm_vector_read(struct hm_bytes text, struct hm_arena *arena, struct hm_store_vector *out)

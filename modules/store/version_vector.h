@@ -21,20 +21,20 @@ bool hm_vector_has_capacity(const struct hm_store_vector *vector,
                             const struct hm_store_vector *other);
 /* Returns true if `vector` covers every write recorded in `other`. */
 bool hm_vector_covers(const struct hm_store_vector *vector, const struct hm_store_vector *other);
-/* Returns a timestamp that precedes all changes that `asker` lacks, or UINT64_MAX if it lacks
+/* Returns a timestamp that precedes all changes that `requester` lacks, or UINT64_MAX if it lacks
  * none. */
 uint64_t hm_vector_lacks_after(const struct hm_store_vector *vector,
-                               const struct hm_store_vector *asker);
+                               const struct hm_store_vector *requester);
 /* Detects a replica whose disk was rolled back. A writer id is the timestamp at which a replica
  * started. Returns true if `writer` is not in `vector`, although its timestamp is already
  * covered, either by `vector->stable` or by an earlier writer of the same replica. Callers must
  * reject this writer's changes: other replicas would treat them as already received and never
  * fetch them. */
 bool hm_vector_is_rolled_back(const struct hm_store_vector *vector, uint64_t writer);
-/* Returns true if `asker` needs a full resync, because it lacks a tombstone that this replica
+/* Returns true if `requester` needs a full resync, because it lacks a tombstone that this replica
  * may have purged or because its disk was rolled back. */
 bool hm_vector_needs_copy(const struct hm_store_vector *vector,
-                          const struct hm_store_vector *asker);
+                          const struct hm_store_vector *requester);
 /* Returns true if `vector` covers every change that a client has seen. Changes can be lost,
  * because a full resync discards unreplicated changes. */
 bool hm_vector_knows(const struct hm_store_vector *vector, const struct hm_store_vector *reader);

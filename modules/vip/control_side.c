@@ -7,8 +7,9 @@
 
 /* A node may delete a VIP record, set the holder to itself or to nobody, or rewrite the record
  * unchanged, which makes the holder run its command again. */
-static bool is_own_change(const struct hm_module_member *writer,
-                          const struct hm_module_change *change, const struct hm_module_record *old)
+static bool is_change_allowed(const struct hm_module_member *writer,
+                              const struct hm_module_change *change,
+                              const struct hm_module_record *old)
 {
     struct hm_floating_address vip;
     if (!change->present || (old && hm_bytes_equal(old->value, change->value))) {
@@ -35,7 +36,7 @@ static void describe_vip(struct hm_bytes, struct hm_bytes value, struct hm_buf *
 static const struct hm_scope_rules scopes[] = {
     {.name = HM_VIP_SCOPE,
      .records_max = 2 * HM_VIPS_MAX,
-     .is_owned = is_own_change,
+     .is_owned = is_change_allowed,
      .describe = describe_vip},
     {.name = "vip" HM_DNS_SCOPE_SUFFIX, .records_max = 2 * HM_VIPS_MAX},
     {0},

@@ -107,27 +107,27 @@ hm_ms hm_vip_stand_by(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
             hm_vip_rank_hosts(ctx, &vip->addr, &vip->service, &vips->own, 0);
         struct hm_vip_ranking holder =
             hm_vip_rank_hosts(ctx, &vip->addr, &vip->service, &vip->holder, 0);
-        bool can_take = own.passes && !vips->lacks_capabilities;
-        bool is_free = can_take && !holder.passes;
-        if (can_take && (holder.is_suspect || now < vip->leaves_until) && !vips->command) {
+        bool can_take_over = own.passes && !vips->lacks_capabilities;
+        bool is_free = can_take_over && !holder.passes;
+        if (can_take_over && (holder.is_suspect || now < vip->leaves_until) && !vips->command) {
             is_free = is_unanswered(ctx, vip, now);
             probe_at = now + PROBE_INTERVAL_MS;
         } else {
             vip->unanswered_since = HM_NEVER;
         }
-        vip->take_at =
-            is_free ? hm_min(vip->take_at, now + hm_min(own.before, FIRST_HOSTS) * HM_VIP_NEXT_MS)
-                    : HM_NEVER;
+        vip->takeover_at = is_free ? hm_min(vip->takeover_at,
+                                            now + hm_min(own.before, FIRST_HOSTS) * HM_VIP_NEXT_MS)
+                                   : HM_NEVER;
     }
-    if (now < vip->take_at) {
-        return hm_min(vip->take_at, probe_at);
+    if (now < vip->takeover_at) {
+        return hm_min(vip->takeover_at, probe_at);
     }
     if (!vip->index && vip->is_claimed && hm_vip_find_link(&vip->addr, false, &link)) {
         vip->is_claimed = false;
         vip->probed_at = now;
-        vip->take_at = now + HM_VIP_PROBE_MS;
+        vip->takeover_at = now + HM_VIP_PROBE_MS;
         hm_vip_broadcast(vips->fds, &link, &vip->addr, HM_VIP_PROBE);
-        return vip->take_at;
+        return vip->takeover_at;
     }
     if (!vip->write && hm_vip_find_link(&vip->addr, vips->command, &link)) {
         hm_vip_write_record(ctx, vip, vips->own.text);

@@ -206,7 +206,7 @@ void hm_vip_on_claims(void *user, int)
             vip->leaves_until = hm_module_now(ctx) + LEAVES_MS;
             hm_module_wake(ctx, hm_module_now(ctx));
         } else if (vip->token && !vip->index && !vip->write && !vip->probed_at) {
-            vip->take_at = vip->is_claimed ? vip->take_at : hm_module_now(ctx) + GONE_MS;
+            vip->takeover_at = vip->is_claimed ? vip->takeover_at : hm_module_now(ctx) + GONE_MS;
             vip->is_claimed = true;
         } else if (vip->token && !vip->index && !vip->write) {
             hm_vip_reply(ctx, &vip->token, HM_EXISTS, "",

@@ -5,8 +5,8 @@
 #include <hivemind/sites.h>
 #include <string.h>
 
-#define WRITE_MS 4000u
-#define TAKEN_MS 1000u
+#define WRITE_MS    4000u
+#define TAKEOVER_MS 1000u
 
 struct search {
     const struct hm_name *name;
@@ -35,7 +35,7 @@ static void forward_request(struct hm_module_ctx *ctx, struct hm_vip_request *re
     HM_LOCAL(hm_buf, body);
     hm_vip_change_encode(&request->change, &body);
     struct hm_outgoing_request outgoing = {
-        .role = "vip", .number = HM_VIP_TAKE, .body = hm_buf_view(&body)};
+        .role = "vip", .number = HM_VIP_ACQUIRE, .body = hm_buf_view(&body)};
     uint64_t number;
     hm_module_committed_hosts(ctx, find_host_id, &search);
     outgoing.node = search.id;
@@ -71,7 +71,7 @@ void hm_vip_on_reply(struct hm_module_ctx *ctx, uint64_t, const struct hm_reply 
     enum hm_status status = reply->status;
     if (status == HM_OK && reply->index) {
         vips->taken.index = reply->index;
-        vips->taken.until = hm_module_now(ctx) + TAKEN_MS;
+        vips->taken.until = hm_module_now(ctx) + TAKEOVER_MS;
         snprintf(vips->taken.text, sizeof vips->taken.text, "%.*s", HM_TEXT(reply->reason));
         snprintf(vips->taken.json, sizeof vips->taken.json, "%.*s", HM_TEXT(reply->body));
         hm_module_wake(ctx, hm_module_now(ctx));
@@ -99,8 +99,8 @@ hm_ms hm_vip_reply_when_applied(struct hm_module_ctx *ctx, hm_ms now)
 
 /* Makes this node the holder of a VIP. A new VIP must not be in use. `length` is the prefix
  * length as the user wrote it, such as "/24", or "". */
-static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_addr *addr,
-                     const char *length, const struct hm_name *service)
+static void acquire_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_addr *addr,
+                        const char *length, const struct hm_name *service)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     struct hm_vip *vip = hm_vip_find_or_add(vips, addr);
@@ -135,7 +135,7 @@ static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     } else {
         vip->service = *service;
         vip->token = token;
-        vip->take_at = hm_module_now(ctx) + (vip->index ? 0 : HM_VIP_PROBE_MS);
+        vip->takeover_at = hm_module_now(ctx) + (vip->index ? 0 : HM_VIP_PROBE_MS);
         vip->probed_on = link.index;
         vip->probed_at = 0;
         hm_vip_broadcast(vips->fds, &link, addr, HM_VIP_PROBE);
@@ -220,7 +220,8 @@ static bool is_authorized(struct hm_module_ctx *ctx, const struct hm_role_reques
         for_dns.role = "dns";
         return hm_module_may_command(ctx, &for_dns);
     }
-    if (request->number == HM_VIP_TAKE && !(sender && hm_module_member_has_role(sender, "vip"))) {
+    if (request->number == HM_VIP_ACQUIRE &&
+        !(sender && hm_module_member_has_role(sender, "vip"))) {
         hm_vip_reply(ctx, &token, HM_DENIED, "",
                      "only nodes with the vip role can send this request");
         return false;
@@ -229,8 +230,9 @@ static bool is_authorized(struct hm_module_ctx *ctx, const struct hm_role_reques
 }
 
 /* Returns true, with an error in `error`, if the federation state blocks a request that adds,
- * removes or moves a VIP. `vip` is NULL for an unknown address. HM_VIP_TAKE is a forwarded add or
- * move. HM_VIP_MAP_SITES is never blocked, because it completes an add that was already accepted.
+ * removes or moves a VIP. `vip` is NULL for an unknown address. HM_VIP_ACQUIRE is a forwarded add
+ * or move. HM_VIP_MAP_SITES is never blocked, because it completes an add that was already
+ * accepted.
  */
 static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
                               const struct hm_vip *vip, struct hm_buf *error)
@@ -241,7 +243,7 @@ static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
         !hm_federation_find_summary(ctx, "dc", &arena, &federation)) {
         return false;
     }
-    bool adds = request == HM_VIP_ADD || (request == HM_VIP_TAKE && !(vip && vip->index));
+    bool adds = request == HM_VIP_ADD || (request == HM_VIP_ACQUIRE && !(vip && vip->index));
     enum hm_address_change change = adds                       ? HM_ADDRESS_ADD
                                     : request == HM_VIP_REMOVE ? HM_ADDRESS_REMOVE
                                                                : HM_ADDRESS_MOVE;
@@ -255,7 +257,7 @@ static void change_vip(struct hm_module_ctx *ctx, uint64_t token, uint32_t numbe
     struct hm_vips *vips = hm_module_state(ctx);
     struct hm_vip *vip = hm_vip_find(vips, addr);
     struct hm_name service = vip && vip->index ? vip->service : change->service;
-    bool creates = !vip && (number == HM_VIP_ADD || number == HM_VIP_TAKE);
+    bool creates = !vip && (number == HM_VIP_ADD || number == HM_VIP_ACQUIRE);
     if (vip && vip->token) {
         hm_vip_reply(ctx, &token, HM_BUSY, "", "a change to %s is in progress: try again",
                      vip->text);
@@ -264,8 +266,8 @@ static void change_vip(struct hm_module_ctx *ctx, uint64_t token, uint32_t numbe
         hm_vip_reply(ctx, &token, is_full ? HM_FULL : HM_EXISTS, "", "%s %s", change->address.text,
                      is_full ? "cannot be added: too many VIPs (see `hivemind help limits`)"
                              : "is already in use as the address of a control node");
-    } else if (number == HM_VIP_TAKE) {
-        take_vip(ctx, token, addr, change->prefix.text, &service);
+    } else if (number == HM_VIP_ACQUIRE) {
+        acquire_vip(ctx, token, addr, change->prefix.text, &service);
     } else if (number == HM_VIP_ADD && vip) {
         /* `add --sites` may have been interrupted before it updated DNS. */
         bool is_same = hm_name_is(&change->service, HM_SITES_SERVICE) &&
@@ -280,7 +282,7 @@ static void change_vip(struct hm_module_ctx *ctx, uint64_t token, uint32_t numbe
                      change->address.text);
     } else if (number == HM_VIP_REMOVE) {
         vip->token = token;
-        vip->take_at = HM_NEVER;
+        vip->takeover_at = HM_NEVER;
         hm_vip_write_record(ctx, vip, "");
     } else {
         struct hm_vip_request request = {token, *addr, service, .change = *change,

@@ -20,7 +20,7 @@ enum hm_vip_request_number {
     HM_VIP_ADD,
     HM_VIP_REMOVE,
     HM_VIP_MOVE,
-    HM_VIP_TAKE,      /* an add or a move that was forwarded to the intended holder */
+    HM_VIP_ACQUIRE,   /* an add or a move that was forwarded to the intended holder */
     HM_VIP_MAP_SITES, /* makes virtual hosts resolve to the VIP */
     HM_VIP_ENDPOINTS, /* no body; the reply is vip_endpoints */
 };
@@ -105,7 +105,7 @@ struct hm_vip {
     bool is_paused;          /* not renewed until the control plane confirms the record */
     uint64_t write;          /* the pending write; 0: none */
     uint64_t token;          /* the request that waits for the change; 0: none */
-    hm_ms take_at;           /* when this node takes over, or HM_NEVER */
+    hm_ms takeover_at;       /* when this node takes over, or HM_NEVER */
     hm_ms unanswered_since;  /* since when probes are unanswered; HM_NEVER if not probing */
     hm_ms probed_at;         /* time of the last probe (new VIP: the second probe); 0: none */
     unsigned probed_on;      /* interface of the last probe; 0: none */

@@ -24,7 +24,8 @@ struct hm_vip *hm_vip_find_or_add(struct hm_vips *vips, const struct hm_addr *ad
     struct hm_vip *vip = hm_vip_find(vips, addr);
     if (!vip) {
         vip = &HM_APPEND(vips->items, vips->count);
-        *vip = (struct hm_vip){.addr = *addr, .take_at = HM_NEVER, .unanswered_since = HM_NEVER};
+        *vip =
+            (struct hm_vip){.addr = *addr, .takeover_at = HM_NEVER, .unanswered_since = HM_NEVER};
         hm_addr_format_ip(addr, vip->text);
     }
     return vip;
@@ -81,14 +82,14 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
     if (vip->index != record->index) {
         /* A pending request survives a concurrent change: a removal is already in flight, and a
          * takeover is written again. */
-        bool removes = vip->token && vip->index && vip->take_at == HM_NEVER;
+        bool removes = vip->token && vip->index && vip->takeover_at == HM_NEVER;
         bool takes = vip->token && vip->index && !removes;
         vip->index = record->index;
         vip->service = now.service;
         vip->holder = now.holder;
         vip->is_claimed = vip->is_paused = false;
         vip->write = removes ? vip->write : 0;
-        vip->take_at = HM_NEVER;
+        vip->takeover_at = HM_NEVER;
         vip->leaves_until = 0;
         vip->runs_again = vip->runner != NULL;
         if (!hm_name_equal(&vip->holder, &vips->own)) {
@@ -98,7 +99,7 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
                 hm_module_runner_free(vip->runner);
                 vip->runner = NULL;
             }
-            vip->take_at = takes ? hm_module_now(ctx) : HM_NEVER;
+            vip->takeover_at = takes ? hm_module_now(ctx) : HM_NEVER;
             if (!takes && !removes) {
                 hm_vip_reply(ctx, &vip->token, HM_CONFLICT, "",
                              "%s was changed by a concurrent request and is now held by %s",

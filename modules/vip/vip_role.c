@@ -75,7 +75,8 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
                 vip->unanswered_since = result->status == HM_OK ? hm_module_now(ctx) : HM_NEVER;
             }
             if (result->status == HM_CONFLICT && vip->token && vip->index) {
-                vip->take_at = hm_module_now(ctx) + HM_VIP_NEXT_MS; /* or once the record arrives */
+                vip->takeover_at =
+                    hm_module_now(ctx) + HM_VIP_NEXT_MS; /* or once the record arrives */
             } else if (result->status != HM_OK) {
                 hm_module_reply(ctx, vip->token, result);
                 vip->token = 0;
@@ -218,7 +219,7 @@ static const struct hm_request_type requests[] = {
     {HM_VIP_ADD, "add", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_VIP_REMOVE, "remove", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_VIP_MOVE, "move", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_VIP_TAKE, "take", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
+    {HM_VIP_ACQUIRE, "take", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
     {HM_VIP_MAP_SITES, "serve virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_VIP_ENDPOINTS, "endpoints", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},

@@ -235,7 +235,7 @@ void hm_check_nginx_files(struct hm_doctor *doctor)
     size_t i;
     const json_t *difference;
     json_auto_t *differences =
-        hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_ASK_DIFFERENCES);
+        hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_REQUEST_DIFFERENCES);
     json_array_foreach(differences, i, difference) {
         const char *node = hm_json_text_at(difference, "node");
         const char *other = hm_json_text_at(difference, "other");
@@ -326,7 +326,7 @@ void hm_check_certificates(struct hm_doctor *doctor)
 {
     size_t i;
     json_t *site;
-    json_auto_t *sites = hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_ASK_CERTIFICATES);
+    json_auto_t *sites = hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_REQUEST_CERTIFICATES);
     json_array_foreach(sites, i, site) {
         if (*hm_json_text_at(site, "fix")) {
             hm_doctor_problem(doctor, "certificate for %s: %s", hm_json_text_at(site, "site"),

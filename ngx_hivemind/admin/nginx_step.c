@@ -213,7 +213,7 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
 
 /* Checks that the virtual hosts are served at this machine's address. nginx prefers server
  * blocks that listen on a specific address to wildcard listeners. */
-static bool has_own_address(const struct hm_setup_plan *plan)
+static bool has_local_address(const struct hm_setup_plan *plan)
 {
     struct hm_http_reply reply;
     struct hm_addr own = plan->own;
@@ -279,5 +279,5 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
         }
         code = EXIT_FAILED;
     }
-    return code == EXIT_OK && !edited && !has_own_address(plan) ? EXIT_FAILED : code;
+    return code == EXIT_OK && !edited && !has_local_address(plan) ? EXIT_FAILED : code;
 }

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <time.h>
 
-#define STRANGERS_DAYS 3650
+#define FALLBACK_CERTIFICATE_DAYS 3650
 
 /* ---- reading ---- */
 
@@ -76,7 +76,7 @@ bool hm_certificate_make(struct hm_certificate *out)
         !X509_set_issuer_name(made.leaf, name) || !X509_set_version(made.leaf, 2) ||
         !ASN1_INTEGER_set(X509_get_serialNumber(made.leaf), time(NULL)) ||
         !X509_gmtime_adj(X509_getm_notBefore(made.leaf), -86400) ||
-        !X509_gmtime_adj(X509_getm_notAfter(made.leaf), 86400L * STRANGERS_DAYS) ||
+        !X509_gmtime_adj(X509_getm_notAfter(made.leaf), 86400L * FALLBACK_CERTIFICATE_DAYS) ||
         !X509_set_pubkey(made.leaf, made.key) || !X509_sign(made.leaf, made.key, EVP_sha256())) {
         hm_certificate_fini(&made);
         return false;
@@ -180,10 +180,10 @@ uint64_t hm_certificate_choose(const struct hm_table *table, struct hm_bytes sit
                                struct hm_buf *text)
 {
     HM_LOCAL(hm_buf, above);
-    struct hm_certificate_details facts;
+    struct hm_certificate_details details;
     const uint8_t *dot = memchr(site.data, '.', site.size);
     bool found = hm_certificate_find(table, HM_ROUTE_CERTIFICATE, site, text);
-    uint64_t until = found ? hm_certificate_details(hm_buf_view(text), &facts) : 0;
+    uint64_t until = found ? hm_certificate_details(hm_buf_view(text), &details) : 0;
     if (until && until <= hm_wall_ms() && dot && site.data[0] != '*') {
         HM_LOCAL_KEY(wildcard);
         hm_buf_printf(&above, "*%.*s", (int)(site.data + site.size - dot), (const char *)dot);

@@ -99,13 +99,14 @@ static hm_ms next_try(const struct hm_order *order, size_t orders)
  * day. */
 static hm_ms longest_pause(const struct hm_https *https, struct hm_bytes site)
 {
-    struct hm_certificate_details facts;
+    struct hm_certificate_details details;
     const struct hm_module_record *sealed = hm_https_find(https, HM_HTTPS_SITE, site);
-    if (!sealed || !hm_https_read_sealed(https, sealed->value, &facts)) {
+    if (!sealed || !hm_https_read_sealed(https, sealed->value, &details)) {
         return DAY_MS;
     }
     hm_ms now = hm_wall_ms();
-    return hm_max((facts.until_ms - (facts.until_ms > now ? now : facts.from_ms)) / 10, 900000);
+    return hm_max((details.until_ms - (details.until_ms > now ? now : details.from_ms)) / 10,
+                  900000);
 }
 
 uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms)
@@ -321,39 +322,39 @@ static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
                : NULL;
 }
 
-void hm_orders_switch(struct hm_https *https, const struct hm_role_request *question)
+void hm_orders_switch(struct hm_https *https, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_bytes zone = question->body, url = hm_text_word(&zone);
+    struct hm_bytes zone = request->body, url = hm_text_word(&zone);
     bool is_off = hm_text_is(url, "off");
     zone = hm_text_word(&zone);
     url.size = is_off ? 0 : url.size;
     struct hm_module_change changes[ZONES_MAX] = {hm_https_change(ON, zone, url, &arena)};
     size_t count = 1;
     zone.data = changes[0].key.data + strlen(ON); /* in lower case */
-    const char *wrong = question->body.size > SWITCH_MAX ? "the ACME directory URL is too long"
-                        : is_off || !zone.size           ? NULL
-                                                         : check_zone(zone, url);
+    const char *wrong = request->body.size > SWITCH_MAX ? "the ACME directory URL is too long"
+                        : is_off || !zone.size          ? NULL
+                                                        : check_zone(zone, url);
     if (wrong) {
-        hm_https_refuse(https, question->token, HM_BAD_ARGUMENT, wrong);
+        hm_https_refuse(https, request->token, HM_BAD_ARGUMENT, wrong);
     } else if (is_off && zone.size && !hm_https_find(https, ON, zone)) {
         hm_https_refuse(
-            https, question->token, HM_NOT_FOUND,
+            https, request->token, HM_NOT_FOUND,
             "cannot disable HTTPS for this zone: it was not enabled separately. Specify the zone "
             "as you did for `hivemind https on`, or disable all zones with `hivemind https off`");
     } else if (!is_off && access(PROGRAM, X_OK) != 0) {
-        hm_https_refuse(https, question->token, HM_NOT_FOUND,
+        hm_https_refuse(https, request->token, HM_NOT_FOUND,
                         "cannot enable HTTPS: uacme is not installed on this machine. Run `apt "
                         "install uacme` on every nginx machine");
-    } else if (!is_off && !hm_https_is_ready(https, question->token)) {
+    } else if (!is_off && !hm_https_is_ready(https, request->token)) {
         return;
     } else if (!is_off && is_wildcard(zone) && !has_zone(https, zone)) {
-        hm_https_refuse(https, question->token, HM_NOT_FOUND,
+        hm_https_refuse(https, request->token, HM_NOT_FOUND,
                         "cannot obtain a wildcard certificate: the DNS-01 challenge requires this "
                         "cluster's DNS servers to serve the zone. Run `hivemind dns zones` to list "
                         "the zones that they serve");
-    } else if (question->number == HM_NGINX_ASK_SITES) {
-        foresee_orders(https, question->token, zone);
+    } else if (request->number == HM_NGINX_REQUEST_SITES) {
+        foresee_orders(https, request->token, zone);
     } else {
         const struct hm_module_record *old = hm_https_find(https, ON, zone);
         bool is_other =
@@ -372,14 +373,14 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *ques
             hm_buf_append_text(&https->reply_text,
                                " (more zones may still be enabled: run this command again)");
         }
-        hm_https_write(https, question->token, changes, count);
+        hm_https_write(https, request->token, changes, count);
     }
 }
 
-void hm_orders_renew(struct hm_https *https, const struct hm_role_request *question)
+void hm_orders_renew(struct hm_https *https, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_bytes site = question->body;
+    struct hm_bytes site = request->body;
     struct hm_name service;
     struct hm_module_change change =
         hm_https_change(HM_HTTPS_ORDER, site, hm_bytes_of_text("+0 0"), &arena);
@@ -387,29 +388,29 @@ void hm_orders_renew(struct hm_https *https, const struct hm_role_request *quest
     if (!hm_https_find(https, HM_HTTPS_ORDER, site) || !hm_orders_authority(https, site) ||
         (!is_wildcard(site) && !hm_module_vhost(https->ctx, site, &service))) {
         hm_https_refuse(
-            https, question->token, HM_NOT_FOUND,
+            https, request->token, HM_NOT_FOUND,
             "cannot renew the certificate: automatic HTTPS does not manage this site. Replace the "
             "certificate with `hivemind https add`, or check the name with `hivemind https list`");
         return;
     }
-    if (!hm_https_is_ready(https, question->token)) {
+    if (!hm_https_is_ready(https, request->token)) {
         return;
     }
     const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ORDER, site);
     bool runs = hm_orders_is_running(record); /* two concurrent orders would both fail */
     if (runs && record->value.data[0] != '+' && hm_https_find(https, HM_HTTPS_SITE, site)) {
         /* The running request may be only a renewal check, which issues no certificate. */
-        hm_https_refuse(https, question->token, HM_BUSY,
+        hm_https_refuse(https, request->token, HM_BUSY,
                         "a request to the CA for this certificate is in progress: try again");
         return;
     }
     hm_buf_printf(&https->reply_text, "renewal of the certificate for %.*s %s", HM_TEXT(site),
                   runs ? "is already in progress" : "requested");
     if (runs) {
-        hm_module_reply(https->ctx, question->token,
+        hm_module_reply(https->ctx, request->token,
                         &(struct hm_reply){.reason = hm_buf_view(&https->reply_text)});
     } else { /* a just-claimed order would overwrite the request when it ends */
-        https->token = question->token;
+        https->token = request->token;
         https->write = hm_https_write_if_same(https, change.key, &change, 1);
     }
 }
@@ -422,15 +423,15 @@ static hm_ms read_current(const struct hm_https *https, struct hm_buf *certifica
 {
     static const char begin[] = "-----BEGIN CERTIFICATE-----", end[] = "-----END CERTIFICATE-----";
     HM_LOCAL_KEY(text);
-    struct hm_certificate_details facts;
+    struct hm_certificate_details details;
     const struct hm_module_record *sealed =
         hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(https->order.site));
     if (!sealed || https->order.is_renewal || hm_shared_secret_is_exposed(&https->secret, sealed) ||
         !hm_https_open(https, sealed->value, &text) ||
-        !hm_https_read_sealed(https, sealed->value, &facts)) {
+        !hm_https_read_sealed(https, sealed->value, &details)) {
         return 0;
     }
-    hm_ms next = hm_orders_next_look(facts.from_ms, facts.until_ms);
+    hm_ms next = hm_orders_next_look(details.from_ms, details.until_ms);
     const uint8_t *to = memmem(text.data, text.size, end, strlen(end));
     if (next <= hm_wall_ms() || !to || memcmp(text.data, begin, strlen(begin)) != 0) {
         return 0; /* or its key comes first */
@@ -550,7 +551,7 @@ static void send_dns_step(struct hm_https *https, bool is_over)
 {
     HM_LOCAL(hm_buf, body);
     struct hm_order *order = &https->order;
-    struct hm_outgoing_request ask = {.role = "dns", .number = HM_DNS_REQUEST_CHALLENGE};
+    struct hm_outgoing_request request = {.role = "dns", .number = HM_DNS_REQUEST_CHALLENGE};
     hm_buf_append_text(&body, is_over ? "remove " : "add ");
     bool is_wanted = hm_text_read_at(order->opened, "proof", &body);
     if (is_over && order->was_cut) { /* also remove leftovers of the previous order */
@@ -559,13 +560,13 @@ static void send_dns_step(struct hm_https *https, bool is_over)
         is_wanted = true;
     }
     if (order->published && !is_over) {
-        ask.number = HM_DNS_REQUEST_SERVED;
+        request.number = HM_DNS_REQUEST_SERVED;
         hm_buf_clear(&body);
         hm_buf_printf(&body, "%llu", (unsigned long long)order->published);
     }
-    ask.body = hm_buf_view(&body);
+    request.body = hm_buf_view(&body);
     if (is_wanted && (is_over || !order->is_proved)) {
-        (void)!hm_module_request(https->ctx, &ask,
+        (void)!hm_module_request(https->ctx, &request,
                                  &order->ask); /* on failure, the next tick retries */
     }
 }

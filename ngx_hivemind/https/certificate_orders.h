@@ -45,7 +45,7 @@ hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *word
  * due after two thirds of the lifetime. Until then, if the local uacme supports it, the node
  * checks daily whether the CA requests an earlier renewal. */
 uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms);
-/* Handles HM_NGINX_ASK_SWITCH and HM_NGINX_ASK_SITES. */
-void hm_orders_switch(struct hm_https *https, const struct hm_role_request *question);
-/* Handles HM_NGINX_ASK_RENEW. */
-void hm_orders_renew(struct hm_https *https, const struct hm_role_request *question);
+/* Handles HM_NGINX_REQUEST_SWITCH and HM_NGINX_REQUEST_SITES. */
+void hm_orders_switch(struct hm_https *https, const struct hm_role_request *request);
+/* Handles HM_NGINX_REQUEST_RENEW. */
+void hm_orders_renew(struct hm_https *https, const struct hm_role_request *request);

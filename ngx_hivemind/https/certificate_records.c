@@ -309,11 +309,11 @@ bool hm_https_is_ready(struct hm_https *https, uint64_t token)
 }
 
 bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
-                          struct hm_certificate_details *facts)
+                          struct hm_certificate_details *details)
 {
     HM_LOCAL_KEY(text);
     (void)!hm_https_open(https, sealed, &text);
-    return hm_certificate_details(hm_buf_view(&text), facts);
+    return hm_certificate_details(hm_buf_view(&text), details);
 }
 
 void hm_https_write(struct hm_https *https, uint64_t token, struct hm_module_change *changes,
@@ -380,36 +380,36 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, next);
-    HM_LOCAL(hm_buf, anew); /* re-encrypted, in case the secret has been rotated */
+    HM_LOCAL(hm_buf, from_scratch); /* re-encrypted, in case the secret has been rotated */
     HM_LOCAL_KEY(text);
     HM_LOCAL(hm_certificate, certificate);
     struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX];
     struct hm_buf *reply_text = &https->reply_text;
-    struct hm_certificate_details facts;
+    struct hm_certificate_details details;
     struct hm_certificate_names names = {0};
     char until[HM_TIME_TEXT_BYTES];
     if (!https->secret.is_ready || !hm_https_open(https, sealed, &text)) {
         hm_buf_append_text(reply_text, HM_HTTPS_NOT_READABLE);
     } else if (hm_certificate_read(hm_buf_view(&text), &certificate, reply_text) == HM_OK) {
         hm_certificate_names(&certificate, &names);
-        hm_https_seal(https, hm_buf_view(&text), &anew);
+        hm_https_seal(https, hm_buf_view(&text), &from_scratch);
     }
     if (ordered) {
         keep_ordered(https, &names);
     }
-    (void)hm_certificate_details(hm_buf_view(&text), &facts);
+    (void)hm_certificate_details(hm_buf_view(&text), &details);
     size_t more = HM_SUM(names.names, names.count, name,
                          !hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(*name)));
     if (reply_text->size == 0 && names.count == 0) {
         hm_buf_append_text(reply_text, "the certificate has no DNS names in subjectAltName");
-    } else if (names.count && facts.until_ms <= hm_wall_ms()) {
+    } else if (names.count && details.until_ms <= hm_wall_ms()) {
         hm_buf_printf(reply_text, "the certificate for %s expired on %.10s", names.names[0],
-                      hm_time_format(facts.until_ms, until));
-    } else if (names.count && !ordered && facts.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
+                      hm_time_format(details.until_ms, until));
+    } else if (names.count && !ordered && details.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
         hm_buf_printf(reply_text,
                       "the certificate for %s is not valid before %s. Add it after that time, or "
                       "correct this machine's clock",
-                      names.names[0], hm_time_format(facts.from_ms, until));
+                      names.names[0], hm_time_format(details.from_ms, until));
     } else if (names.count * sealed.size > CHANGE_BYTES_MAX) {
         hm_buf_append_text(reply_text,
                            "the certificate is too large to store for so many names. Use a "
@@ -421,9 +421,9 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         hm_https_refuse(https, token, HM_BAD_ARGUMENT, hm_buf_text(reply_text));
         return;
     }
-    hm_ms look = hm_orders_next_look(facts.from_ms, facts.until_ms), now = hm_wall_ms();
+    hm_ms look = hm_orders_next_look(details.from_ms, details.until_ms), now = hm_wall_ms();
     if (ordered && look <= now) { /* this would cause an endless renewal loop */
-        look = now + hm_min((facts.until_ms - facts.from_ms) / 3, 86400000);
+        look = now + hm_min((details.until_ms - details.from_ms) / 3, 86400000);
         hm_buf_printf(
             &next,
             "%llu 1 %s: the new certificate is already due for renewal: check the system clock",
@@ -432,7 +432,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         hm_buf_printf(&next, "%llu", (unsigned long long)look);
     }
     hm_buf_printf(reply_text, "added a certificate valid until %.10s",
-                  hm_time_format(facts.until_ms, until));
+                  hm_time_format(details.until_ms, until));
     size_t size_without_warnings = reply_text->size;
     if (names.left_out) {
         hm_buf_printf(reply_text,
@@ -455,7 +455,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     for (size_t i = 0; i < names.count; i++) {
         struct hm_bytes name = hm_bytes_of_text(names.names[i]);
         hm_buf_printf(reply_text, "%s %s", i ? "," : "", names.names[i]);
-        changes[i] = hm_https_change(HM_HTTPS_SITE, name, hm_buf_view(&anew), &arena);
+        changes[i] = hm_https_change(HM_HTTPS_SITE, name, hm_buf_view(&from_scratch), &arena);
         changes[names.count + i] =
             hm_https_change(HM_HTTPS_ORDER, name, hm_buf_view(&next), &arena);
     }
@@ -475,88 +475,86 @@ void hm_https_add_ordered(struct hm_https *https, struct hm_bytes text)
     add_certificate(https, hm_buf_view(&sealed), 0, true);
 }
 
-static void remove_certificate(struct hm_https *https, const struct hm_role_request *question)
+static void remove_certificate(struct hm_https *https, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_bytes site = question->body;
+    struct hm_bytes site = request->body;
     struct hm_module_change changes[] = {
         hm_https_change(site.size ? HM_HTTPS_SITE : HM_HTTPS_ACCOUNT, site, (struct hm_bytes){0},
                         &arena),
         hm_https_change(HM_HTTPS_ORDER, site, (struct hm_bytes){0}, &arena)};
     if (site.size && !hm_https_find(https, HM_HTTPS_SITE, site) &&
         !hm_https_find(https, HM_HTTPS_ORDER, site)) {
-        hm_https_refuse(https, question->token, HM_NOT_FOUND, missing);
+        hm_https_refuse(https, request->token, HM_NOT_FOUND, missing);
         return;
     }
     hm_buf_printf(&https->reply_text,
                   site.size ? "certificate for %.*s removed"
                             : "the next certificate request will use a new ACME account%.*s",
                   HM_TEXT(site));
-    hm_https_write(https, question->token, changes, 2);
+    hm_https_write(https, request->token, changes, 2);
 }
 
-static void export_certificate(const struct hm_https *https, const struct hm_role_request *question)
+static void export_certificate(const struct hm_https *https, const struct hm_role_request *request)
 {
     HM_LOCAL_KEY(text);
-    if (!question->is_privileged) {
+    if (!request->is_privileged) {
         /* Other members cannot read the records, and must not get the keys in this way. */
-        hm_https_refuse(https, question->token, HM_DENIED,
+        hm_https_refuse(https, request->token, HM_DENIED,
                         "permission denied: to export a private key, run this command as root on a "
                         "machine whose nginx is a cluster member");
-    } else if (question->body.size == 0) {
+    } else if (request->body.size == 0) {
         hm_orders_export_account(https, &text);
-        if (text.size == 0 && hm_https_find(https, HM_HTTPS_ACCOUNT, question->body)) {
-            hm_https_refuse(https, question->token, HM_DENIED,
+        if (text.size == 0 && hm_https_find(https, HM_HTTPS_ACCOUNT, request->body)) {
+            hm_https_refuse(https, request->token, HM_DENIED,
                             "this nginx node cannot decrypt the ACME account key. Run this command "
                             "on a node that can read the certificates. If no node can, ask the CA "
                             "to deactivate the account");
             return;
         }
-        hm_module_reply(https->ctx, question->token,
-                        &(struct hm_reply){.body = hm_buf_view(&text)});
-    } else if (hm_certificate_choose(https->writer->table, question->body, &text)) {
-        hm_module_reply(https->ctx, question->token,
-                        &(struct hm_reply){.body = hm_buf_view(&text)});
+        hm_module_reply(https->ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&text)});
+    } else if (hm_certificate_choose(https->writer->table, request->body, &text)) {
+        hm_module_reply(https->ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&text)});
     } else {
-        hm_https_refuse(https, question->token, HM_NOT_FOUND, missing);
+        hm_https_refuse(https, request->token, HM_NOT_FOUND, missing);
     }
 }
 
-void hm_https_asked(struct hm_https *https, const struct hm_role_request *question)
+void hm_https_on_request(struct hm_https *https, const struct hm_role_request *request)
 {
     uint8_t public_half[HM_SHARED_SECRET_BYTES];
-    bool changes = question->number >= HM_NGINX_ASK_ADD;
-    if (hm_shared_secret_asked(&https->secret, https->ctx, question)) {
+    bool changes = request->number >= HM_NGINX_REQUEST_ADD;
+    if (hm_shared_secret_on_request(&https->secret, https->ctx, request)) {
         return;
     }
     /* The table has certificates from before the start, but not the account. */
-    if ((question->number != HM_NGINX_ASK_EXPORT || question->body.size == 0) &&
+    if ((request->number != HM_NGINX_REQUEST_EXPORT || request->body.size == 0) &&
         hm_shared_secret_is_sought(&https->secret, https->ctx)) {
-        hm_https_refuse(https, question->token, HM_BUSY, "nginx is still starting: try again");
+        hm_https_refuse(https, request->token, HM_BUSY, "nginx is still starting: try again");
         return;
     }
     if (!https->write) {
         hm_buf_clear(&https->reply_text);
     } else if (changes) {
-        hm_https_refuse(https, question->token, HM_BUSY,
+        hm_https_refuse(https, request->token, HM_BUSY,
                         "another certificate change is in progress: try again");
         return;
     }
-    if (question->number == HM_NGINX_ASK_CERTIFICATES) {
-        hm_https_report_states(https, question->token);
-    } else if (question->number == HM_NGINX_ASK_EXPORT) {
-        export_certificate(https, question);
-    } else if (question->number == HM_NGINX_ASK_ADD) {
-        add_certificate(https, question->body, question->token, false);
-    } else if (question->number == HM_NGINX_ASK_REMOVE) {
-        remove_certificate(https, question);
-    } else if (question->number == HM_NGINX_ASK_RENEW) {
-        hm_orders_renew(https, question);
+    if (request->number == HM_NGINX_REQUEST_CERTIFICATES) {
+        hm_https_report_states(https, request->token);
+    } else if (request->number == HM_NGINX_REQUEST_EXPORT) {
+        export_certificate(https, request);
+    } else if (request->number == HM_NGINX_REQUEST_ADD) {
+        add_certificate(https, request->body, request->token, false);
+    } else if (request->number == HM_NGINX_REQUEST_REMOVE) {
+        remove_certificate(https, request);
+    } else if (request->number == HM_NGINX_REQUEST_RENEW) {
+        hm_orders_renew(https, request);
     } else if (changes) {
-        hm_orders_switch(https, question);
-    } else if (hm_https_is_ready(https, question->token)) {
+        hm_orders_switch(https, request);
+    } else if (hm_https_is_ready(https, request->token)) {
         make_public_half(https->secret.bytes[0], public_half);
-        hm_module_reply(https->ctx, question->token,
+        hm_module_reply(https->ctx, request->token,
                         &(struct hm_reply){.body = {public_half, sizeof public_half}});
     }
 }
@@ -599,7 +597,7 @@ void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
     static const struct hm_shared_secret_kind kind = {.role = HM_NGINX_ROLE,
                                                       .scope = SCOPE,
                                                       .exposure = HM_EXPOSED HM_NGINX_ROLE,
-                                                      .number = HM_NGINX_ASK_SECRET,
+                                                      .number = HM_NGINX_REQUEST_SECRET,
                                                       .fingerprint = make_public_half,
                                                       .misses = misses_added};
     *https = (struct hm_https){.ctx = ctx,

@@ -99,7 +99,7 @@ bool hm_https_is_exposed(const struct hm_https *https, struct hm_bytes site);
 /* Decrypts a certificate and extracts its details. If it returns false, report
  * HM_HTTPS_NOT_READABLE. */
 bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
-                          struct hm_certificate_details *facts);
+                          struct hm_certificate_details *details);
 
 /* ---- commands ---- */
 
@@ -125,5 +125,5 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token);
 void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx);
 /* Call these from the hooks of the same names. */
 void hm_https_tick(struct hm_https *https);
-void hm_https_asked(struct hm_https *https, const struct hm_role_request *question);
+void hm_https_on_request(struct hm_https *https, const struct hm_role_request *request);
 void hm_https_written(struct hm_https *https, uint64_t write, const struct hm_reply *answer);

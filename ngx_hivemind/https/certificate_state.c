@@ -16,16 +16,16 @@ static bool is_announced(const struct hm_https *https, struct hm_bytes site)
 
 /* Describes the certificate in `state`, and returns true if it has no problem. */
 static bool describe_state(const struct hm_https *https, struct hm_bytes site,
-                           struct hm_certificate_details *facts, struct hm_buf *state)
+                           struct hm_certificate_details *details, struct hm_buf *state)
 {
     HM_LOCAL_KEY(text);
     hm_ms now = hm_wall_ms(), until = hm_certificate_choose(https->writer->table, site, &text);
-    if (until > facts->until_ms) { /* it has expired, and a wildcard certificate is served */
-        facts->from_ms = now;
-        facts->until_ms = until;
+    if (until > details->until_ms) { /* it has expired, and a wildcard certificate is served */
+        details->from_ms = now;
+        details->until_ms = until;
     }
-    hm_ms left = facts->until_ms > now ? facts->until_ms - now : 0;
-    bool ends = left < (facts->until_ms - facts->from_ms) / 6;
+    hm_ms left = details->until_ms > now ? details->until_ms - now : 0;
+    bool ends = left < (details->until_ms - details->from_ms) / 6;
     if (left == 0) {
         hm_buf_append_text(state, "has expired");
     } else if (!https->are_shown) {
@@ -58,15 +58,15 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
                       again[] = "hivemind https on  # repeat with the same options to retry now",
                       install[] = "apt install uacme  # on every nginx machine";
     const struct hm_module_record *record;
-    struct hm_certificate_details facts;
+    struct hm_certificate_details details;
     struct hm_bytes site;
     unsigned count;
     json_auto_t *list = json_array();
     for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_SITE, &place, &site));) {
         HM_LOCAL(hm_buf, state);
-        bool read = hm_https_read_sealed(https, record->value, &facts);
+        bool read = hm_https_read_sealed(https, record->value, &details);
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
-        bool good = read && describe_state(https, site, &facts, &state);
+        bool good = read && describe_state(https, site, &details, &state);
         if (hm_https_is_exposed(https, site)) {
             hm_buf_append_text(
                 &state,
@@ -74,7 +74,7 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
             good = good && hm_https_find(https, HM_HTTPS_ORDER, site) &&
                    hm_orders_authority(https, site);
         }
-        list_site(list, site, facts.issuer, facts.until_ms, &state,
+        list_site(list, site, details.issuer, details.until_ms, &state,
                   good                                  ? ""
                   : hm_orders_miss_program(https, site) ? install
                                                         : add);

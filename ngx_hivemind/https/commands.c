@@ -39,7 +39,8 @@ static int send_request(struct hm_cli *cli, uint32_t number, const void *body, s
 }
 
 /* Requests a change, and prints the result. */
-static int change_sites(struct hm_cli *cli, enum hm_nginx_ask what, const void *body, size_t size)
+static int change_sites(struct hm_cli *cli, enum hm_nginx_request what, const void *body,
+                        size_t size)
 {
     struct hm_cli_reply answer;
     int code = send_request(cli, what, body, size, &answer);
@@ -51,10 +52,10 @@ static int change_sites(struct hm_cli *cli, enum hm_nginx_ask what, const void *
 }
 
 /* Encrypts a secret with the public key of the nginx nodes, because control nodes may relay it. */
-static int seal(struct hm_cli *cli, struct hm_bytes text, struct hm_buf *out)
+static int seal_secret(struct hm_cli *cli, struct hm_bytes text, struct hm_buf *out)
 {
     struct hm_cli_reply public_key;
-    int code = send_request(cli, HM_NGINX_ASK_PUBLIC_KEY, NULL, 0, &public_key);
+    int code = send_request(cli, HM_NGINX_REQUEST_PUBLIC_KEY, NULL, 0, &public_key);
     if (code == EXIT_OK && public_key.size == crypto_box_PUBLICKEYBYTES) {
         (void)!crypto_box_seal(hm_buf_extend(out, text.size + crypto_box_SEALBYTES), text.data,
                                text.size, public_key.body);
@@ -73,9 +74,9 @@ static int run_add(struct hm_cli *cli)
         }
         hm_put_u8(&text, '\n');
     }
-    int code = seal(cli, hm_buf_view(&text), &sealed);
+    int code = seal_secret(cli, hm_buf_view(&text), &sealed);
     if (code == EXIT_OK) {
-        code = change_sites(cli, HM_NGINX_ASK_ADD, sealed.data, sealed.size);
+        code = change_sites(cli, HM_NGINX_REQUEST_ADD, sealed.data, sealed.size);
     }
     sodium_memzero(text.data, text.size);
     return code;
@@ -86,7 +87,7 @@ static int run_list(struct hm_cli *cli)
     static const char *const headings[] = {"SITE", "ISSUER", "UNTIL", "STATE", NULL};
     static const char *const keys[] = {"site", "issuer", "until", "state", NULL};
     prefer_local_nginx(cli);
-    return hm_cli_request_table(cli, HM_NGINX_ASK_CERTIFICATES, headings, keys);
+    return hm_cli_request_table(cli, HM_NGINX_REQUEST_CERTIFICATES, headings, keys);
 }
 
 static int run_remove_or_renew(struct hm_cli *cli)
@@ -95,7 +96,7 @@ static int run_remove_or_renew(struct hm_cli *cli)
     const char *site;
     int code = EXIT_OK;
     for (size_t i = 0; code == EXIT_OK && (site = hm_cli_arg(cli, i)); i++) {
-        code = change_sites(cli, renews ? HM_NGINX_ASK_RENEW : HM_NGINX_ASK_REMOVE, site,
+        code = change_sites(cli, renews ? HM_NGINX_REQUEST_RENEW : HM_NGINX_REQUEST_REMOVE, site,
                             strlen(site));
     }
     return code;
@@ -105,7 +106,7 @@ static int run_export(struct hm_cli *cli)
 {
     const char *site = hm_cli_arg(cli, 0);
     struct hm_cli_reply answer;
-    int code = send_request(cli, HM_NGINX_ASK_EXPORT, site, strlen(site), &answer);
+    int code = send_request(cli, HM_NGINX_REQUEST_EXPORT, site, strlen(site), &answer);
     for (size_t i = 0; code == EXIT_OK && i < answer.size; i++) {
         char byte = ((const char *)answer.body)[i];
         if (byte) { /* uacme ends some keys with NUL bytes, which are invalid in PEM */
@@ -128,7 +129,7 @@ static int run_account(struct hm_cli *cli)
     struct hm_cli_reply old;
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_program_result, result);
-    int code = send_request(cli, HM_NGINX_ASK_EXPORT, "", 0, &old);
+    int code = send_request(cli, HM_NGINX_REQUEST_EXPORT, "", 0, &old);
     if (code != EXIT_OK) {
         return code;
     }
@@ -139,7 +140,7 @@ static int run_account(struct hm_cli *cli)
                             "cannot rotate the ACME account: deactivation failed at %s",
                             hm_buf_text(&result.output));
     }
-    code = change_sites(cli, HM_NGINX_ASK_REMOVE, "", 0);
+    code = change_sites(cli, HM_NGINX_REQUEST_REMOVE, "", 0);
     if (code != EXIT_OK && text.size) {
         hm_complain("the old ACME account was deactivated but not replaced. Certificate requests "
                     "may fail until you repeat this command");
@@ -179,7 +180,7 @@ static int run_on(struct hm_cli *cli)
     }
     struct hm_bytes rest = hm_buf_view(&account), line = {0};
     (void)hm_text_line(&rest, &line);
-    int code = file ? seal(cli, hm_text_word(&line), &sealed) : EXIT_OK;
+    int code = file ? seal_secret(cli, hm_text_word(&line), &sealed) : EXIT_OK;
     if (code != EXIT_OK) {
         return code;
     }
@@ -188,7 +189,7 @@ static int run_on(struct hm_cli *cli)
         hm_buf_printf(&order, "%02x", sealed.data[i]);
     }
     hm_buf_printf(&order, " %s", zone);
-    code = send_request(cli, HM_NGINX_ASK_SITES, order.data, order.size, &sites);
+    code = send_request(cli, HM_NGINX_REQUEST_SITES, order.data, order.size, &sites);
     if (code != EXIT_OK) {
         return code;
     }
@@ -212,7 +213,7 @@ static int run_on(struct hm_cli *cli)
               : " that are reachable from the internet (for internal names, use --zone)",
         zone, url, HM_TEXT(names), names.size ? "" : " none");
     return hm_cli_confirm(cli, hm_buf_text(&plan))
-               ? change_sites(cli, HM_NGINX_ASK_SWITCH, order.data, order.size)
+               ? change_sites(cli, HM_NGINX_REQUEST_SWITCH, order.data, order.size)
                : EXIT_FAILED;
 }
 
@@ -220,7 +221,7 @@ static int run_off(struct hm_cli *cli)
 {
     char zone[300], text[310];
     snprintf(text, sizeof text, "off %s", read_zone(cli, zone));
-    return change_sites(cli, HM_NGINX_ASK_SWITCH, text, strlen(text));
+    return change_sites(cli, HM_NGINX_REQUEST_SWITCH, text, strlen(text));
 }
 
 static const struct hm_cli_option on_options[] = {

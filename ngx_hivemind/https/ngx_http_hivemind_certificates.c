@@ -24,9 +24,10 @@ static struct hm_certificate strangers;
 static const struct hm_certificate *find_certificate(const char *name, ngx_log_t *log)
 {
     struct hm_route_key site;
-    struct hm_bytes asked = hm_bytes_of_text(name ? name : "");
-    asked.size -= asked.size && name[asked.size - 1] == '.'; /* as nginx does with the host */
-    if (asked.size == 0 || !hm_route_key_set(&site, HM_ROUTE_CERTIFICATE, asked)) {
+    struct hm_bytes requested = hm_bytes_of_text(name ? name : "");
+    requested.size -=
+        requested.size && name[requested.size - 1] == '.'; /* as nginx does with the host */
+    if (requested.size == 0 || !hm_route_key_set(&site, HM_ROUTE_CERTIFICATE, requested)) {
         return &strangers;
     }
     uint64_t generation = hm_table_details(&ngx_hivemind_certificates).generation + 1;
@@ -39,7 +40,7 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
         hm_certificate_fini(&place->certificate);
         place->generation = generation;
         place->site = site;
-        hm_ms until = hm_certificate_choose(&ngx_hivemind_certificates, asked, &text);
+        hm_ms until = hm_certificate_choose(&ngx_hivemind_certificates, requested, &text);
         place->until = until > now ? until : HM_NEVER;
         if (until && hm_certificate_read(hm_buf_view(&text), &place->certificate, &why) != HM_OK) {
             ngx_log_error(NGX_LOG_ERR, log, 0,

@@ -1,18 +1,18 @@
 /* Requests to role nginx about certificates. Only its nodes can read the private keys. */
 #pragma once
 
-enum hm_nginx_ask {
-    HM_NGINX_ASK_SECRET = 1, /* between nodes of the role (core/roles/shared_secret.h) */
+enum hm_nginx_request {
+    HM_NGINX_REQUEST_SECRET = 1, /* between nodes of the role (core/roles/shared_secret.h) */
     /* Returns a JSON list with `site`, `issuer`, `until`, `state`, the command `fix` if the
      * operator must act, and the expiry `ends` in Unix seconds (0: no certificate yet). */
-    HM_NGINX_ASK_CERTIFICATES,
-    HM_NGINX_ASK_PUBLIC_KEY, /* returns the public key that encrypts added certificates */
-    HM_NGINX_ASK_EXPORT, /* body: a site; returns PEM text, only to local root. Without a site: the
-                            CA URLs and the ACME account key */
+    HM_NGINX_REQUEST_CERTIFICATES,
+    HM_NGINX_REQUEST_PUBLIC_KEY, /* returns the public key that encrypts added certificates */
+    HM_NGINX_REQUEST_EXPORT, /* body: a site; returns PEM text, only to local root. Without a site:
+                            the CA URLs and the ACME account key */
     /* These requests need the privilege to change shared data: */
-    HM_NGINX_ASK_ADD,    /* body: encrypted PEM text; returns what was added */
-    HM_NGINX_ASK_REMOVE, /* body: a site; if empty, the ACME account, which is then recreated */
-    HM_NGINX_ASK_SITES,  /* body as for SWITCH; returns the sites, one per line */
-    HM_NGINX_ASK_SWITCH, /* "URL ZONE" selects the CA for a zone; "off ZONE" disables ACME */
-    HM_NGINX_ASK_RENEW,  /* body: a site whose certificate the cluster obtains */
+    HM_NGINX_REQUEST_ADD,    /* body: encrypted PEM text; returns what was added */
+    HM_NGINX_REQUEST_REMOVE, /* body: a site; if empty, the ACME account, which is then recreated */
+    HM_NGINX_REQUEST_SITES,  /* body as for SWITCH; returns the sites, one per line */
+    HM_NGINX_REQUEST_SWITCH, /* "URL ZONE" selects the CA for a zone; "off ZONE" disables ACME */
+    HM_NGINX_REQUEST_RENEW,  /* body: a site whose certificate the cluster obtains */
 };

@@ -63,7 +63,7 @@ static void tick(struct hm_module_ctx *ctx, hm_ms now)
     }
 }
 
-static void asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void requested(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_reply reply = {.status = HM_NOT_FOUND};
     if (question->number == ECHO) {
@@ -125,7 +125,7 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .tick = tick,
                                     .status = status,
                                     .requests = requests,
-                                    .role_request = asked,
+                                    .role_request = requested,
                                     .role_reply = answered,
                                     .fini = fini};
 

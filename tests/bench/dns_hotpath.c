@@ -16,8 +16,8 @@
 #include <string.h>
 #include <time.h>
 
-#define ROUNDS 5
-#define ASKED  65536u /* different questions, a power of two */
+#define ROUNDS  5
+#define QUERIED 65536u /* different questions, a power of two */
 
 /* CPU time of this thread, which others on the machine do not lengthen much. */
 static double seconds(void)
@@ -40,7 +40,7 @@ static void add_cookies(struct hm_dns_answerer *answerer, struct question *quest
                       .size;
     HM_ASSERT(size > COOKIE_SIZE);
     memcpy(cookie, out + size - COOKIE_SIZE, COOKIE_SIZE);
-    for (size_t i = 0; i < ASKED; i++) {
+    for (size_t i = 0; i < QUERIED; i++) {
         question_add_cookie(&questions[i], cookie, COOKIE_SIZE);
     }
 }
@@ -63,8 +63,8 @@ int main(int argc, char **argv)
         services_sign(map, names);
     }
     printf("%zu names put in %.0f ms\n", names, (seconds() - started) * 1e3);
-    struct question *questions = services_questions(SERVICES_ZONE, names, ASKED);
-    for (size_t i = 0; i < ASKED; i++) {
+    struct question *questions = services_questions(SERVICES_ZONE, names, QUERIED);
+    for (size_t i = 0; i < QUERIED; i++) {
         if (argc > 3) {
             question_ask_missing(&questions[i]);
         }
@@ -84,7 +84,7 @@ int main(int argc, char **argv)
     for (int round = 0; round < ROUNDS; round++) {
         started = seconds();
         for (uint32_t i = 0; i < answers; i++) {
-            const struct question *question = &questions[i % ASKED];
+            const struct question *question = &questions[i % QUERIED];
             struct hm_bytes packet = {question->packet, question->size};
             size_t size = (answerer.filters ? hm_dns_answer_filtered(&answerer, answerer.filters,
                                                                      &client, packet, out)

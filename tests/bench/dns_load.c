@@ -17,7 +17,7 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#define ASKED       65536u /* different questions, a power of two */
+#define QUERIED     65536u /* different questions, a power of two */
 #define UNDER_WAY   192u   /* datagrams */
 #define BATCH       64u
 #define CONNECTIONS 32  /* each with one question under way */
@@ -55,7 +55,7 @@ static int connect_to(uint16_t port, int type)
 
 static const struct question *next_question(struct load *load)
 {
-    return &load->questions[load->next++ % ASKED];
+    return &load->questions[load->next++ % QUERIED];
 }
 
 static void count(struct load *load, const uint8_t *answer)
@@ -75,7 +75,7 @@ static void take_cookie(struct load *load, int fd)
     ssize_t size = recv(fd, answer, sizeof answer, 0);
     HM_ASSERT(size > COOKIE_SIZE);
     memcpy(cookie, answer + size - COOKIE_SIZE, COOKIE_SIZE);
-    for (size_t i = 0; i < ASKED; i++) {
+    for (size_t i = 0; i < QUERIED; i++) {
         question_add_cookie(&load->questions[i], cookie, COOKIE_SIZE);
     }
 }
@@ -158,7 +158,7 @@ int main(int argc, char **argv)
     uint16_t port = (uint16_t)strtoul(argv[2], NULL, 10);
     bool uses_cookies = argc > 5 && strcmp(argv[5], "cookies") == 0;
     const char *zone = argc > 5 && !uses_cookies ? argv[5] : SERVICES_ZONE;
-    struct load load = {.questions = services_questions(zone, strtoul(argv[3], NULL, 10), ASKED),
+    struct load load = {.questions = services_questions(zone, strtoul(argv[3], NULL, 10), QUERIED),
                         .seconds = strtod(argv[4], NULL)};
     int fd = connect_to(port, SOCK_DGRAM);
     if (uses_cookies) {

@@ -121,7 +121,7 @@ struct hm_dns_filters *services_filters(const char *yaml)
     static const struct hm_module_io io;
     struct hm_conf_errors errors = {0};
     struct hm_buf file = {0};
-    struct hm_buf told = {0};
+    struct hm_buf reported = {0};
     struct hm_conf *conf = hm_conf_new(&schema, HM_CONF_WHOLE);
     hm_buf_printf(&file, "filters: %s", yaml);
     hm_conf_add(conf, "filters", hm_buf_view(&file), &errors);
@@ -130,9 +130,9 @@ struct hm_dns_filters *services_filters(const char *yaml)
         filters =
             hm_dns_filters_new(hm_conf_get(hm_conf_root(conf), "filters"), 1, &node, &io, &errors);
     }
-    hm_conf_errors_print(&errors, &told);
-    if (told.size) {
-        (void)fprintf(stderr, "%.*s", (int)told.size, (const char *)told.data);
+    hm_conf_errors_print(&errors, &reported);
+    if (reported.size) {
+        (void)fprintf(stderr, "%.*s", (int)reported.size, (const char *)reported.data);
         exit(2);
     }
     hm_buf_fini(&file);

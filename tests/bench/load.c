@@ -20,15 +20,15 @@
 #include <time.h>
 #include <unistd.h>
 
-#define READ_BYTES  (256u << 10)
-#define EVENTS_MAX  64
-#define SILENCE_MS  10000u /* without --failover: then the peer is broken */
-#define PATIENCE_MS 20u    /* with it: then the next target is tried */
-#define PAUSE_MS    2      /* between two tries */
-#define NS_PER_MS   1000000u
-#define VALUE_BYTES 200u
-#define CLIENTS_MAX 4096u
-#define SECONDS_MAX 3600.0
+#define READ_BYTES    (256u << 10)
+#define EVENTS_MAX    64
+#define SILENCE_MS    10000u /* without --failover: then the peer is broken */
+#define EXTRA_WAIT_MS 20u    /* with it: then the next target is tried */
+#define PAUSE_MS      2      /* between two tries */
+#define NS_PER_MS     1000000u
+#define VALUE_BYTES   200u
+#define CLIENTS_MAX   4096u
+#define SECONDS_MAX   3600.0
 
 static uint64_t now_ns(void)
 {
@@ -49,8 +49,8 @@ __attribute__((noreturn)) static void give_up(const struct load *load, const cha
 void load_done(struct load *load, uint32_t client, const char *why)
 {
     uint64_t now = now_ns();
-    uint64_t asked = load->asked_ns[client];
-    HM_ASSERT(asked != 0);
+    uint64_t requested = load->asked_ns[client];
+    HM_ASSERT(requested != 0);
     if (why != NULL && load->failover) {
         load->again[client] = true;
         return;
@@ -72,7 +72,7 @@ void load_done(struct load *load, uint32_t client, const char *why)
     }
     load->last_ns = now;
     load->answers = hm_grow(load->answers, load->answer_count, sizeof *load->answers);
-    load->answers[load->answer_count++] = (struct load_answer){now - asked, now};
+    load->answers[load->answer_count++] = (struct load_answer){now - requested, now};
 }
 
 /* ---- connections ---- */
@@ -250,7 +250,7 @@ static void fail_over(struct load *load, uint64_t *tried_ns, uint64_t answered_b
         return;
     }
     bool failed = link->fd < 0 || repeats(load);
-    if (now - *tried_ns < (failed ? (uint64_t)PAUSE_MS : (uint64_t)PATIENCE_MS) * NS_PER_MS) {
+    if (now - *tried_ns < (failed ? (uint64_t)PAUSE_MS : (uint64_t)EXTRA_WAIT_MS) * NS_PER_MS) {
         return;
     }
     *tried_ns = now;

@@ -158,12 +158,12 @@ static void fill_set(const struct load *load, uint32_t client, struct hm_message
     hm_buf_printf(&row, "{\"v\":\"%.*s\"}", (int)load->value_bytes, (const char *)load->value);
     hm_buf_clear(&log->body);
     encode_store_write(hm_bytes_of_text(key), hm_buf_view(&row), &log->body);
-    request->kind = HM_MSG_role_ask;
-    request->role_ask = (struct hm_role_ask){.call = client,
-                                             .role = hm_name_of("store"),
-                                             .number = STORE_WRITE,
-                                             .timeout_ms = 5000,
-                                             .body = hm_buf_view(&log->body)};
+    request->kind = HM_MSG_role_call;
+    request->role_call = (struct hm_role_call){.call = client,
+                                               .role = hm_name_of("store"),
+                                               .number = STORE_WRITE,
+                                               .timeout_ms = 5000,
+                                               .body = hm_buf_view(&log->body)};
 }
 
 static const char *check_set(const struct load *load, uint32_t client, enum hm_message_kind kind,

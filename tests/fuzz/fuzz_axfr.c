@@ -18,10 +18,10 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
 {
     struct hm_buf again = {0};
     hm_buf_append(&again, record->rdata.data, record->rdata.size);
-    HM_ASSERT(hm_dns_own_check(record->type, again.data, again.size));
+    HM_ASSERT(hm_dns_static_check(record->type, again.data, again.size));
     HM_ASSERT(hm_bytes_equal(hm_buf_view(&again), record->rdata));
     hm_buf_fini(&again);
-    hm_dns_content_take(context, record, errors);
+    hm_dns_content_add_record(context, record, errors);
 }
 
 /* Gives the messages to the reader, until it has enough of them. */
@@ -97,7 +97,7 @@ static void ask_image(const struct hm_dns_image *image)
 static struct hm_dns_image *take_zone(enum hm_dns_axfr_kind kind, const struct hm_dns_image *before,
                                       const uint8_t *data, size_t size)
 {
-    struct taking taking = {.axfr = {.server = "peer", .take = take_received, .kind = kind}};
+    struct taking taking = {.axfr = {.server = "peer", .deliver = take_received, .kind = kind}};
     struct hm_conf_errors errors = {0};
     struct hm_dns_image *image = NULL;
     const char *why = NULL;
@@ -156,7 +156,7 @@ static void take_twice(const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct hm_dns_content content = {0};
-    struct hm_dns_axfr axfr = {.server = "peer", .context = &content, .take = take_record};
+    struct hm_dns_axfr axfr = {.server = "peer", .context = &content, .deliver = take_record};
     struct hm_conf_errors errors = {0};
     enum hm_status status = hm_dns_name_parse("a", &axfr.zone);
     HM_ASSERT(status == HM_OK);

@@ -21,10 +21,10 @@ static void frame(struct hm_bytes messages, struct hm_buf *file)
     }
 }
 
-static const struct hm_member founder = {.id = {{1}},
-                                         .name = {2, "c0"},
-                                         .addr = {.family = 4, .ip = {10, 0, 0, 1}, .port = 1},
-                                         .feature = HM_FEATURE_LEVEL};
+static const struct hm_member first_member = {.id = {{1}},
+                                              .name = {2, "c0"},
+                                              .addr = {.family = 4, .ip = {10, 0, 0, 1}, .port = 1},
+                                              .feature = HM_FEATURE_LEVEL};
 
 /* Appends the snapshot of a cluster of one, whose last index is returned. */
 static uint64_t put_state(struct hm_buf *out)
@@ -33,10 +33,11 @@ static uint64_t put_state(struct hm_buf *out)
     struct hm_replica replica;
     struct hm_buf body = {0};
     struct hm_outcome outcome;
-    hm_message_encode(
-        &body, &(struct hm_message){
-                   .kind = HM_MSG_request_found,
-                   .request_found = {.cluster = 1, .history = founder.id, .founder = founder}});
+    hm_message_encode(&body,
+                      &(struct hm_message){.kind = HM_MSG_request_bootstrap,
+                                           .request_bootstrap = {.cluster = 1,
+                                                                 .history = first_member.id,
+                                                                 .first_member = first_member}});
     hm_replica_init(&replica, &hm_state_machine, state);
     hm_replica_apply(&replica, &(struct hm_log_request){.request = hm_buf_view(&body)}, 0,
                      &outcome);
@@ -61,7 +62,8 @@ static void change_sound(struct hm_bytes change, struct hm_buf *file)
         state.data[at++ % state.size] = hm_get_u8(&in);
     }
     struct hm_backup_piece piece = {
-        .head = {.cluster = 1, .epoch = 1, .node = founder.name, .logs = &events, .logs_count = 1},
+        .head =
+            {.cluster = 1, .epoch = 1, .node = first_member.name, .logs = &events, .logs_count = 1},
         .about =
             {.name = events.name, .index = index, .applied = 1, .term = 1, .bytes = state.size},
         .data = hm_buf_view(&state)};

@@ -75,7 +75,7 @@ struct world {
     uint64_t reach_call;
     uint64_t join_call; /* of the node's own last join */
     bool stopped;
-    bool told; /* a status_reply over ASKING */
+    bool reported; /* a status_reply over ASKING */
 };
 
 /* ---- a module of every kind of role ---- */
@@ -158,7 +158,8 @@ static void look_at_reply(struct world *world, struct hm_bytes bytes)
     struct hm_message message;
     enum hm_status status = hm_message_decode_first(bytes, &arena, &message);
     HM_ASSERT(status == HM_OK);
-    world->told |= message.kind == HM_MSG_status_reply && message.status_reply.call == STATUS_CALL;
+    world->reported |=
+        message.kind == HM_MSG_status_reply && message.status_reply.call == STATUS_CALL;
     hm_arena_fini(&arena);
 }
 
@@ -176,21 +177,21 @@ static void note_join_call(struct world *world, struct hm_bytes payload)
 
 static void drain(struct world *world)
 {
-    struct hm_io_action act;
-    size_t acts = 0;
-    while (hm_node_output(world->node, &act)) {
-        HM_ASSERT(++acts < ACTS_MAX && act.bytes.size < ACT_BYTES_MAX);
-        note_reach_call(&act, &world->reach_call);
-        if (act.kind == HM_IO_ACTION_CLUSTER) {
-            world->cluster = act.number;
-        } else if (act.kind == HM_IO_ACTION_SEND && !world->cluster) {
-            note_join_call(world, act.bytes);
-        } else if (act.kind == HM_IO_ACTION_STOPPED) {
+    struct hm_io_action action;
+    size_t actions = 0;
+    while (hm_node_output(world->node, &action)) {
+        HM_ASSERT(++actions < ACTS_MAX && action.bytes.size < ACT_BYTES_MAX);
+        note_reach_call(&action, &world->reach_call);
+        if (action.kind == HM_IO_ACTION_CLUSTER) {
+            world->cluster = action.number;
+        } else if (action.kind == HM_IO_ACTION_SEND && !world->cluster) {
+            note_join_call(world, action.bytes);
+        } else if (action.kind == HM_IO_ACTION_STOPPED) {
             world->stopped = true;
-        } else if (act.kind == HM_IO_ACTION_REPLY && act.number == ASKING) {
-            look_at_reply(world, act.bytes);
-        } else if (act.kind == HM_IO_ACTION_DISK) {
-            hm_node_disk_done(world->node, world->now, act.number, HM_OK);
+        } else if (action.kind == HM_IO_ACTION_REPLY && action.number == ASKING) {
+            look_at_reply(world, action.bytes);
+        } else if (action.kind == HM_IO_ACTION_DISK) {
+            hm_node_disk_done(world->node, world->now, action.number, HM_OK);
         }
     }
 }
@@ -329,9 +330,9 @@ static void join_cluster(struct world *world)
                  .nodes = &trusted, .nodes_count = 1,
                  .certificate = {certificate, sizeof certificate}));
     send(world, STRANGER,
-         &HM_MSG(joined, .call = world->join_call, .cluster = CLUSTER, .members_place = {1, 1},
-                 .state_place = {1, 1}, .index = 1, .total = 1, .whole = true, .members = &leader,
-                 .members_count = 1));
+         &HM_MSG(joined, .call = world->join_call, .cluster = CLUSTER,
+                 .members_feed_position = {1, 1}, .state_feed_position = {1, 1}, .index = 1,
+                 .total = 1, .whole = true, .members = &leader, .members_count = 1));
     pass(world, 100);
     HM_ASSERT(world->node->phase == HM_PHASE_MEMBER);
 }
@@ -360,7 +361,7 @@ static void run_command(struct world *world, struct hm_bytes command)
     if (world->class == HM_SENDER_LOCAL_OWNER) {
         hm_node_control_owner(world->node, world->now, CONNECTION, command);
     } else if (world->class == HM_SENDER_OTHER_CLUSTER) {
-        hm_node_cluster_asked(world->node, world->now, CONNECTION, command);
+        hm_node_cluster_request(world->node, world->now, CONNECTION, command);
     } else {
         hm_node_control(world->node, world->now, CONNECTION, command);
     }
@@ -555,7 +556,7 @@ static void ask(struct world *world)
                                                    .status_query = {.call = STATUS_CALL}});
     hm_node_control(world->node, world->now, ASKING, hm_buf_view(&bytes));
     drain(world);
-    HM_ASSERT(world->told);
+    HM_ASSERT(world->reported);
     hm_buf_fini(&bytes);
 }
 

@@ -30,13 +30,13 @@ static const struct {
     {HM_NODE_IDENTITY_FILE, HM_MSG_node_identity, true},
     {HM_NODE_REJOIN_FILE, HM_MSG_node_identity, true},
     {HM_NODE_FENCED_FILE, HM_MSG_fenced_by, false},
-    {HM_NODE_PROMISE_FILE, HM_MSG_founding_promise, false},
+    {HM_NODE_PROMISE_FILE, HM_MSG_bootstrap_promise, false},
     {HM_NODE_BOOTSTRAP_FILE, HM_MSG_NONE, false},
     {HM_NODE_FORMAT_FILE, HM_MSG_NONE, false},
     {HM_NODE_STATE_FILE, HM_MSG_state_snapshot, true},
     {"journal-0000000000000001", HM_MSG_NONE, false},
     {HM_NODE_KEY_FILE, HM_MSG_NONE, false},
-    {HM_NODE_ENDORSEMENT_FILE, HM_MSG_signed_letter, false},
+    {HM_NODE_ENDORSEMENT_FILE, HM_MSG_signed_endorsement, false},
     {HM_NODE_TRUSTED_FILE, HM_MSG_trusted_nodes, true},
 };
 
@@ -103,11 +103,11 @@ static const struct hm_module everything = {.abi = HM_MODULE_ABI,
                                             .feeds = HM_FEEDS_STATE | HM_FEEDS_CACHED};
 static const struct hm_module *const modules[] = {&everything};
 
-static enum hm_status do_ops(struct disk *disk, const struct hm_io_action *act)
+static enum hm_status do_ops(struct disk *disk, const struct hm_io_action *action)
 {
     enum hm_status status = HM_OK;
-    for (size_t i = 0; i < act->op_count && status == HM_OK; i++) {
-        const struct hm_disk_op *op = &act->ops[i];
+    for (size_t i = 0; i < action->op_count && status == HM_OK; i++) {
+        const struct hm_disk_op *op = &action->ops[i];
         bool exists = op->kind == HM_DISK_ALLOCATE && disk_find(disk, op->file);
         status = exists ? HM_EXISTS : disk_do(disk, op);
     }
@@ -134,11 +134,11 @@ static bool run_node(struct disk *disk, uint8_t which)
     hm_ms now = 1000;
     enum hm_status status = hm_node_start(node, now, 1000000, disk->files, disk->count, &error);
     HM_ASSERT((status == HM_OK) == (error.size == 0));
-    struct hm_io_action act;
+    struct hm_io_action action;
     for (size_t i = 0; i < TICKS && status == HM_OK; i++) {
-        while (hm_node_output(node, &act)) {
-            if (act.kind == HM_IO_ACTION_DISK) {
-                hm_node_disk_done(node, now, act.number, do_ops(disk, &act));
+        while (hm_node_output(node, &action)) {
+            if (action.kind == HM_IO_ACTION_DISK) {
+                hm_node_disk_done(node, now, action.number, do_ops(disk, &action));
             }
         }
         now = hm_max(now, hm_min(hm_node_deadline(node), now + 1000));

@@ -95,7 +95,7 @@ static void put_own(struct hm_dns_zone *zone, const char *name, uint16_t type, c
     struct hm_dns_set set = {.type = type, .ttl = 60};
     struct hm_dns_name end = name_of(target);
     uint8_t rdata[8 + HM_DNS_NAME_MAX] = {0};
-    set.finds_addresses = hm_dns_own_finds_addresses(type, &set.target_offset);
+    set.finds_addresses = hm_dns_static_finds_addresses(type, &set.target_offset);
     memcpy(rdata + set.target_offset, end.wire, end.size);
     hm_dns_set_add(&set, (struct hm_bytes){rdata, (size_t)set.target_offset + end.size}, true,
                    (struct hm_bytes){0});
@@ -225,7 +225,7 @@ static void ask(struct hm_bytes query, bool tcp, uint16_t udp_payload, bool filt
 {
     static uint8_t out[HM_DNS_TCP_MAX];
     struct hm_dns_transferrer transferrer = {.answer = transfer};
-    struct hm_dns_notified notified = {.take = hear};
+    struct hm_dns_notified notified = {.deliver = hear};
     struct hm_dns_client client = {.tcp = tcp};
     struct hm_dns_answerer answerer = {.map = map,
                                        .udp_payload = udp_payload,

@@ -59,7 +59,7 @@ static void begin(const struct hm_conf_node *section)
     HM_ASSERT(status == HM_OK && error.size == 0);
     hm_module.fini(&ctx);
     hm_free(ctx.state);
-    hm_buf_fini(&ctx.facts);
+    hm_buf_fini(&ctx.details);
     hm_buf_fini(&ctx.logs);
 }
 

@@ -40,16 +40,26 @@ static const struct hm_dns_subsystem needing = {.needs_image = needs_all};
 
 /* Without those that send something to others. */
 const struct hm_dns_subsystem *const hm_dns_subsystems[] = {
-    &hm_dns_part_follow_catalog,  &hm_dns_part_committed_zones,
-    &hm_dns_part_peers,           &hm_dns_part_replies,
-    &hm_dns_part_serials,         &hm_dns_part_record_requests,
-    &hm_dns_part_hidden_records,  &hm_dns_part_import_requests,
-    &hm_dns_part_export_requests, &hm_dns_part_commit_zone_settings,
-    &hm_dns_part_file_sources,    &hm_dns_part_commit_requests,
-    &hm_dns_part_sealed_keys,     &hm_dns_part_tsig_key_requests,
-    &hm_dns_part_key_users,       &hm_dns_part_explain_answer,
-    &hm_dns_part_signing_keys,    &needing,
-    &hm_dns_part_zone_requests,   NULL,
+    &hm_dns_subsystem_catalog_sync,
+    &hm_dns_subsystem_committed_zones,
+    &hm_dns_subsystem_peers,
+    &hm_dns_subsystem_replies,
+    &hm_dns_subsystem_serials,
+    &hm_dns_subsystem_record_requests,
+    &hm_dns_subsystem_shadowed_records,
+    &hm_dns_subsystem_import_requests,
+    &hm_dns_subsystem_export_requests,
+    &hm_dns_subsystem_zone_settings_sync,
+    &hm_dns_subsystem_file_sources,
+    &hm_dns_subsystem_commit_requests,
+    &hm_dns_subsystem_sealed_keys,
+    &hm_dns_subsystem_tsig_key_requests,
+    &hm_dns_subsystem_key_users,
+    &hm_dns_subsystem_answer_explanation,
+    &hm_dns_subsystem_signing_keys,
+    &needing,
+    &hm_dns_subsystem_zone_requests,
+    NULL,
 };
 
 static void take(struct hm_reader *in, struct hm_buf *out)
@@ -109,10 +119,11 @@ static void change_record(struct running *running, struct hm_reader *in, bool pr
 static void ask(struct running *running, struct hm_reader *in)
 {
     static const uint32_t numbers[] = {
-        HM_DNS_ASK_ZONES,    HM_DNS_ASK_FORGET, HM_DNS_ASK_EDIT,    HM_DNS_ASK_RECORDS,
-        HM_DNS_ASK_IMPORT,   HM_DNS_ASK_EXPORT, HM_DNS_ASK_SERIAL,  HM_DNS_ASK_COMMIT,
-        HM_DNS_ASK_KEY,      HM_DNS_ASK_SECRET, HM_DNS_ASK_WHY,     HM_DNSSEC_ASK,
-        HM_DNS_ASK_TRANSFER, HM_DNS_ASK_NOTIFY, HM_DNS_ASK_CONTENT,
+        HM_DNS_REQUEST_ZONES,    HM_DNS_REQUEST_FORGET, HM_DNS_REQUEST_EDIT,
+        HM_DNS_REQUEST_RECORDS,  HM_DNS_REQUEST_IMPORT, HM_DNS_REQUEST_EXPORT,
+        HM_DNS_REQUEST_SERIAL,   HM_DNS_REQUEST_COMMIT, HM_DNS_REQUEST_KEY,
+        HM_DNS_REQUEST_SECRET,   HM_DNS_REQUEST_WHY,    HM_DNSSEC_REQUEST,
+        HM_DNS_REQUEST_TRANSFER, HM_DNS_REQUEST_NOTIFY, HM_DNS_REQUEST_CONTENT,
     };
     uint32_t number = numbers[hm_get_u8(in) % (sizeof numbers / sizeof *numbers)];
     struct hm_buf body = {0};
@@ -140,7 +151,7 @@ static void update(struct running *running, struct hm_reader *in)
                                   : hm_dns_update_read(hm_buf_view(&message), &arena, &read);
     if (rcode == HM_DNS_NOERROR && hm_dns_name_equal(&read.query.name, &zone.apex) &&
         hm_dns_update_batch_add(&batch, dns, &zone, &grant.key, &read, &rcode, &why) ==
-            HM_DNS_UPDATE_TAKEN) {
+            HM_DNS_UPDATE_ACCEPTED) {
         hm_dns_update_batch_end(&batch);
         (void)hm_module_write(&running->ctx, &batch.write, HM_NEVER);
         status = decide(running);
@@ -203,7 +214,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     hm_wire_put_bytes(&body, (struct hm_bytes){(const uint8_t *)"\1a\4test", sizeof "\1a\4test"});
     hm_wire_put_bytes(&body, (struct hm_bytes){0});
-    ask_role(&running, HM_DNS_ASK_EXPORT, &body);
+    ask_role(&running, HM_DNS_REQUEST_EXPORT, &body);
     HM_ASSERT(running.ctx.answer.size > 0);
     hm_module.status(&running.ctx);
     hm_module.metrics(&running.ctx);

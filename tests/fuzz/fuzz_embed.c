@@ -62,11 +62,12 @@ static void put_head(struct hm_buf *out, uint8_t from)
 {
     struct hivemind_id self = hivemind_id_of("a");
     struct hivemind_id peer = hivemind_id_of(from % 2 ? "b" : "c");
-    struct hm_part_frame head = {.addr = {.family = 4, .ip = {10, 0, 0, 2}, .port = 1},
-                                 .log = hm_name_of("log")};
+    struct hm_participant_frame head = {.addr = {.family = 4, .ip = {10, 0, 0, 2}, .port = 1},
+                                        .log = hm_name_of("log")};
     memcpy(&head.to, &self, sizeof self);
     memcpy(&head.from, &peer, sizeof peer);
-    hm_message_encode(out, &(struct hm_message){.kind = HM_MSG_part_frame, .part_frame = head});
+    hm_message_encode(
+        out, &(struct hm_message){.kind = HM_MSG_participant_frame, .participant_frame = head});
 }
 
 static void put_made(struct hm_buf *out, uint8_t kind, uint32_t seed)

@@ -57,13 +57,13 @@ static void try_frames(struct hm_bytes input)
     struct hm_token token = own_token();
     uint8_t question[HM_ENROLL_FRAME_BYTES];
     uint8_t changed[HM_ENROLL_FRAME_BYTES];
-    struct hm_enroll_question read;
+    struct hm_enroll_request read;
     struct hm_bytes body;
     struct hm_buf answer = {0};
     struct hm_buf plain = {0};
-    struct hm_key told;
+    struct hm_key reported;
     bool has_key;
-    hm_enroll_ask(&token, secret, hm_bytes_of_text(text), question);
+    hm_enroll_build_request(&token, secret, hm_bytes_of_text(text), question);
     memcpy(changed, question, sizeof question);
     /* What stands behind the body is there for its length. */
     bool differs = put_over(changed, sizeof changed, 116 + strlen(text), input);
@@ -76,9 +76,10 @@ static void try_frames(struct hm_bytes input)
     HM_ASSERT(hm_enroll_reply(&key, true, &read, secret, hm_bytes_of_text(text), &answer) == HM_OK);
     differs = put_over(answer.data, answer.size, answer.size, input);
     status =
-        hm_enroll_open(&token, secret, question, hm_buf_view(&answer), &told, &has_key, &plain);
+        hm_enroll_open(&token, secret, question, hm_buf_view(&answer), &reported, &has_key, &plain);
     HM_ASSERT((status == HM_OK) == !differs);
-    HM_ASSERT(hm_enroll_open(&token, secret, question, input, &told, &has_key, &plain) != HM_OK ||
+    HM_ASSERT(hm_enroll_open(&token, secret, question, input, &reported, &has_key, &plain) !=
+                  HM_OK ||
               hm_bytes_equal(input, hm_buf_view(&answer)));
     hm_buf_fini(&answer);
     hm_buf_fini(&plain);
@@ -111,14 +112,14 @@ static void decide(const struct hm_message *request, struct hm_bytes public_key)
     struct hm_state *state = hm_state_new();
     struct hm_replica replica;
     struct hm_label control = {hm_name_of("control")};
-    struct hm_member founder = {.id = peer_id(FOUNDER),
-                                .name = hm_name_of("c1"),
-                                .addr = {.family = 4, .ip = {10, 0, 0, 1}, .port = 1},
-                                .roles = &control,
-                                .roles_count = 1,
-                                .feature = HM_FEATURE_LEVEL};
-    struct hm_message found = HM_MSG(request_found, .cluster = 1, .history = founder.id,
-                                     .founder = founder, .key = public_key_of(FOUNDER));
+    struct hm_member first_member = {.id = peer_id(FOUNDER),
+                                     .name = hm_name_of("c1"),
+                                     .addr = {.family = 4, .ip = {10, 0, 0, 1}, .port = 1},
+                                     .roles = &control,
+                                     .roles_count = 1,
+                                     .feature = HM_FEATURE_LEVEL};
+    struct hm_message found = HM_MSG(request_bootstrap, .cluster = 1, .history = first_member.id,
+                                     .first_member = first_member, .key = public_key_of(FOUNDER));
     struct hm_message create =
         HM_MSG(request_token, .token = hm_state_token_id(public_key),
                .terms = {.public_key = public_key, .uses = 1}, .lasts_ms = 1000);
@@ -140,12 +141,12 @@ static void try_content(struct hm_bytes input)
     struct hm_token token = own_token();
     uint8_t frame[HM_ENROLL_FRAME_BYTES];
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
-    struct hm_enroll_question read;
+    struct hm_enroll_request read;
     struct hm_bytes body;
     struct hm_arena arena = {0};
     struct hm_message request;
     input.size = input.size < HM_ENROLL_BODY_MAX ? input.size : HM_ENROLL_BODY_MAX;
-    hm_enroll_ask(&token, secret, input, frame);
+    hm_enroll_build_request(&token, secret, input, frame);
     struct hm_bytes whole = {frame, sizeof frame};
     HM_ASSERT(hm_enroll_read(token.key_hash, whole, &read, &body) == HM_OK);
     HM_ASSERT(hm_bytes_equal(body, input));

@@ -107,7 +107,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     open_place(&read, path);
     open_place(&again, path);
     (void)!hm_table_file_read(&read.file, &read.writer);
-    hm_table_file_take(&read.file, &read.writer);
+    hm_table_file_collect(&read.file, &read.writer);
     enum hm_status status = hm_table_file_write(&read.file);
     HM_ASSERT(status == HM_OK);
     status = hm_table_file_read(&again.file, &again.writer);

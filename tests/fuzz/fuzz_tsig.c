@@ -26,10 +26,10 @@ static void read_key_messages(struct hm_bytes bytes)
 {
     struct hm_arena arena = {0};
     struct hm_buf again = {0};
-    struct hm_dns_key_ask ask;
+    struct hm_dns_key_request ask;
     struct hm_dns_key_items items;
-    if (hm_dns_key_ask_read(bytes, NULL, &ask)) {
-        hm_dns_key_ask_write(&ask, &again);
+    if (hm_dns_key_request_read(bytes, NULL, &ask)) {
+        hm_dns_key_request_write(&ask, &again);
         HM_ASSERT(hm_bytes_equal(hm_buf_view(&again), bytes));
     }
     hm_buf_clear(&again);
@@ -52,14 +52,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memcpy(message, data, size);
     size_t left = size;
     enum hm_dns_tsig_result result =
-        hm_dns_tsig_take_request(message, &left, NOW, find_key, NULL, &tsig);
+        hm_dns_tsig_verify_request(message, &left, NOW, find_key, NULL, &tsig);
     HM_ASSERT(left <= size);
     if (result == HM_DNS_TSIG_GOOD) {
-        struct hm_dns_tsig asker = tsig;
+        struct hm_dns_tsig requester = tsig;
         message[2] |= 0x80;
         size_t answer_size = hm_dns_tsig_sign(&tsig, message, left, NOW);
         HM_ASSERT(answer_size <= left + HM_DNS_TSIG_BYTES_MAX);
-        result = hm_dns_tsig_take_answer(&asker, message, &answer_size, NOW);
+        result = hm_dns_tsig_verify_answer(&requester, message, &answer_size, NOW);
         HM_ASSERT(result == HM_DNS_TSIG_GOOD && answer_size == left);
     } else if (result == HM_DNS_TSIG_BAD) {
         HM_ASSERT(hm_dns_tsig_sign(&tsig, message, left, NOW) <= left + HM_DNS_TSIG_BYTES_MAX);
@@ -69,7 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         tsig.continues = i > 0;
         memcpy(message, data, size);
         left = size;
-        (void)hm_dns_tsig_take_answer(&tsig, message, &left, NOW);
+        (void)hm_dns_tsig_verify_answer(&tsig, message, &left, NOW);
         HM_ASSERT(left <= size);
     }
     return 0;

@@ -17,7 +17,7 @@ static void check_record(const struct hm_dns_update_record *record, const struct
     if (record->rr_class == HM_DNS_CLASS_IN) {
         hm_buf_append(&again, record->rdata.data, record->rdata.size);
         HM_ASSERT(record->rdata.size == 0 ||
-                  hm_dns_own_check(record->type, again.data, again.size));
+                  hm_dns_static_check(record->type, again.data, again.size));
         HM_ASSERT(hm_bytes_equal(hm_buf_view(&again), record->rdata));
     }
     hm_buf_fini(&again);

@@ -76,11 +76,12 @@ static void read_own(struct hm_bytes bytes)
 {
     struct hm_arena arena = {0};
     struct hm_buf again = {0};
-    struct hm_dns_own own;
-    if (hm_dns_own_read(bytes, &arena, &own)) {
-        HM_ASSERT(hm_dns_own_has(bytes, own.sets[own.count - 1].type));
-        hm_dns_own_write(&own, &again);
-        HM_ASSERT(again.size == bytes.size && hm_dns_own_read(hm_buf_view(&again), &arena, &own));
+    struct hm_dns_static own;
+    if (hm_dns_static_read(bytes, &arena, &own)) {
+        HM_ASSERT(hm_dns_static_has(bytes, own.sets[own.count - 1].type));
+        hm_dns_static_write(&own, &again);
+        HM_ASSERT(again.size == bytes.size &&
+                  hm_dns_static_read(hm_buf_view(&again), &arena, &own));
     }
     hm_buf_fini(&again);
     hm_arena_fini(&arena);

@@ -57,7 +57,8 @@ static void print_again(void *context, const struct hm_dns_file_record *record,
 static void read_printed(struct hm_bytes printed)
 {
     struct input input = {.file = printed};
-    struct hm_dns_file_reader reader = {.context = &input, .open = open_input, .take = print_again};
+    struct hm_dns_file_reader reader = {
+        .context = &input, .open = open_input, .deliver = print_again};
     struct hm_dns_name zone = {.size = 1};
     struct hm_arena arena = {0};
     struct hm_conf_errors errors = {0};
@@ -78,7 +79,7 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
     static const struct hm_dns_name root = {.size = 1};
     uint16_t number;
     if (record->rdata.size == 0) { /* signatures, whose data is not parsed */
-        hm_dns_content_take(&input->content, record, errors);
+        hm_dns_content_add_record(&input->content, record, errors);
         return;
     }
     hm_dns_print_data(record->type, record->rdata, &text);
@@ -89,7 +90,7 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
     HM_ASSERT(status == HM_OK && number == record->type);
     HM_ASSERT(hm_bytes_equal(hm_buf_view(&again), record->rdata));
     print_record(record, &input->printed);
-    hm_dns_content_take(&input->content, record, errors);
+    hm_dns_content_add_record(&input->content, record, errors);
     hm_buf_fini(&error);
     hm_buf_fini(&again);
     hm_buf_fini(&text);
@@ -98,7 +99,8 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct input input = {.file = {data, size}};
-    struct hm_dns_file_reader reader = {.context = &input, .open = open_input, .take = take_record};
+    struct hm_dns_file_reader reader = {
+        .context = &input, .open = open_input, .deliver = take_record};
     struct hm_arena arena = {0};
     struct hm_conf_errors errors = {0};
     struct hm_buf text = {0};

@@ -79,7 +79,7 @@ void attacker_check_disclosure(struct attacker *attacker, const struct cluster_n
                                struct hm_bytes payload);
 /* For each request that reaches a role of an honest node. */
 void attacker_check_request(struct attacker *attacker, const struct cluster_node *node,
-                            const struct hm_role_request *question);
+                            const struct hm_role_request *request);
 void attacker_check_end(struct attacker *attacker);
 /* Returns the index of the event that revoked the attacker; 0: this view does not have it. */
 uint64_t attacker_find_revocation(const struct attacker *attacker, const struct hm_view *view);

@@ -117,17 +117,19 @@ static void check_authorizations(struct attacker *attacker, struct cluster_node 
     const char *guarantee = find_guarantee(attacker, node);
     struct hm_range all = hm_authorization_range(view, "node");
     for (size_t i = all.first; i < all.end; i++) {
-        struct hm_permit permit = {0};
-        (void)hm_authorization_read(view->records.items[i], &arena, &permit);
-        const struct cluster_node *honest = find_honest(attacker, &permit.key.id);
-        bool is_valid =
-            honest ? hm_name_equal(&permit.name, &honest->config.name) &&
-                         hm_id_is_none(&permit.nginx.id) &&
-                         hm_authorization_allows(&permit, honest->role)
-                   : is_authorized(attacker, node) &&
-                         is_own_identity(attacker, &permit.name, permit.roles, permit.roles_count);
+        struct hm_authorization authorization = {0};
+        (void)hm_authorization_read(view->records.items[i], &arena, &authorization);
+        const struct cluster_node *honest = find_honest(attacker, &authorization.key.id);
+        bool is_valid = honest
+                            ? hm_name_equal(&authorization.name, &honest->config.name) &&
+                                  hm_id_is_none(&authorization.nginx.id) &&
+                                  hm_authorization_allows(&authorization, honest->role)
+                            : is_authorized(attacker, node) &&
+                                  is_own_identity(attacker, &authorization.name,
+                                                  authorization.roles, authorization.roles_count);
         if (!is_valid) {
-            VIOLATION(node, guarantee, "invalid authorization record for %s", permit.name.text);
+            VIOLATION(node, guarantee, "invalid authorization record for %s",
+                      authorization.name.text);
         }
     }
     size_t issued =

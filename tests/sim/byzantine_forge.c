@@ -282,9 +282,9 @@ static struct hm_message generate_message(struct forgery *forgery)
 {
     /* These messages carry most of the attack surface, so they get half of the frames. */
     static const enum hm_message_kind frequent[] = {
-        HM_MSG_submit,       HM_MSG_submit, HM_MSG_submit,   HM_MSG_submit,
-        HM_MSG_join,         HM_MSG_join,   HM_MSG_role_ask, HM_MSG_feed_event,
-        HM_MSG_records_pull, HM_MSG_push,   HM_MSG_report,   HM_MSG_trusted_nodes};
+        HM_MSG_submit,       HM_MSG_submit, HM_MSG_submit,    HM_MSG_submit,
+        HM_MSG_join,         HM_MSG_join,   HM_MSG_role_call, HM_MSG_feed_event,
+        HM_MSG_records_pull, HM_MSG_push,   HM_MSG_report,    HM_MSG_trusted_nodes};
     unsigned classes = 1u << HM_CLASS_DATAGRAM | 1u << HM_CLASS_STREAM | 1u << HM_CLASS_CONTROL;
     return forge_message(forgery, sim_chance(forgery->world, 500) ? PICK(forgery, frequent)
                                                                   : pick_kind(forgery, classes));
@@ -328,8 +328,8 @@ static enum hm_message_kind put_message(struct forgery *forgery, struct hm_buf *
     hm_message_encode(out, &message);
     if (message.kind == HM_MSG_join) {
         put_letter(forgery, out);
-    } else if (message.kind == HM_MSG_role_ask && sim_chance(world, 300)) {
-        hm_message_encode(out, &HM_MSG(asked_by, .asker = forgery->subject->id));
+    } else if (message.kind == HM_MSG_role_call && sim_chance(world, 300)) {
+        hm_message_encode(out, &HM_MSG(call_origin, .requester = forgery->subject->id));
     }
     return message.kind;
 }

@@ -129,10 +129,10 @@ static void trace_payload(struct cluster_node *node, size_t to, struct hm_bytes 
 }
 
 /* Whom an act is about. False: nobody has that address. */
-static bool find_peer(struct cluster_node *node, const struct hm_io_action *act, size_t *slot)
+static bool find_peer(struct cluster_node *node, const struct hm_io_action *action, size_t *slot)
 {
-    *slot = (size_t)act->addr.ip[3] - 1;
-    if (act->addr.ip[0] != 10 || *slot >= node->cluster->count + node->cluster->lite_count) {
+    *slot = (size_t)action->addr.ip[3] - 1;
+    if (action->addr.ip[0] != 10 || *slot >= node->cluster->count + node->cluster->lite_count) {
         if (!node->cluster->attacker) {
             sim_fail(&node->cluster->world, "node %zu: an act for an address that nobody has",
                      node->slot);
@@ -142,38 +142,38 @@ static bool find_peer(struct cluster_node *node, const struct hm_io_action *act,
     return true;
 }
 
-static void hold(struct cluster_node *node, const struct hm_io_action *act)
+static void hold(struct cluster_node *node, const struct hm_io_action *action)
 {
     size_t to;
-    if (find_peer(node, act, &to)) {
-        sim_net_hold(&node->cluster->net, node->slot, to, act->hold);
+    if (find_peer(node, action, &to)) {
+        sim_net_hold(&node->cluster->net, node->slot, to, action->hold);
     }
 }
 
-static void send(struct cluster_node *node, const struct hm_io_action *act)
+static void send(struct cluster_node *node, const struct hm_io_action *action)
 {
     struct sim_net *net = &node->cluster->net;
     size_t to;
-    if (!find_peer(node, act, &to)) {
+    if (!find_peer(node, action, &to)) {
         return;
     }
     if (node->cluster->world.loud) {
-        trace_payload(node, to, act->bytes);
+        trace_payload(node, to, action->bytes);
     }
     if (node->cluster->attacker && node == node->cluster->attacker->machine) {
-        attacker_capture(node->cluster->attacker, act->bytes);
+        attacker_capture(node->cluster->attacker, action->bytes);
     }
     const struct cluster_lite *lite = lite_at(node->cluster, to);
-    if (lite && act->addr.ip[2] != lite->place) {
+    if (lite && action->addr.ip[2] != lite->place) {
         return; /* it has moved */
     }
     struct hm_buf bytes = {0};
     hm_put_u64(&bytes, node->header_cluster);
     hm_put_u64(&bytes, node->starts);
-    hm_put_u8(&bytes, act->brief);
-    hm_buf_append(&bytes, act->to.bytes, sizeof act->to.bytes);
-    hm_buf_append(&bytes, act->bytes.data, act->bytes.size);
-    if (act->stream) {
+    hm_put_u8(&bytes, action->brief);
+    hm_buf_append(&bytes, action->to.bytes, sizeof action->to.bytes);
+    hm_buf_append(&bytes, action->bytes.data, action->bytes.size);
+    if (action->stream) {
         sim_net_stream(net, node->slot, to, hm_buf_view(&bytes));
     } else {
         sim_net_datagram(net, node->slot, to, hm_buf_view(&bytes));
@@ -214,51 +214,52 @@ static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
 static void pump(struct cluster_node *node)
 {
     struct sim_world *world = &node->cluster->world;
-    struct hm_io_action act;
-    while (!world->failed && hm_node_output(node->node, &act)) {
-        switch (act.kind) {
+    struct hm_io_action action;
+    while (!world->failed && hm_node_output(node->node, &action)) {
+        switch (action.kind) {
         case HM_IO_ACTION_SEND:
-            send(node, &act);
+            send(node, &action);
             break;
         case HM_IO_ACTION_DISK:
-            sim_disk_submit(&node->disk, act.ops, act.op_count, act.number);
+            sim_disk_submit(&node->disk, action.ops, action.op_count, action.number);
             break;
         case HM_IO_ACTION_LOG:
-            sim_trace(world, "%s: %.*s", node->config.name.text, (int)act.bytes.size,
-                      (const char *)act.bytes.data);
+            sim_trace(world, "%s: %.*s", node->config.name.text, (int)action.bytes.size,
+                      (const char *)action.bytes.data);
             if (!node->cluster->attacker &&
-                memmem(act.bytes.data, act.bytes.size, "\"invalid events\"", 16)) {
+                memmem(action.bytes.data, action.bytes.size, "\"invalid events\"", 16)) {
                 sim_fail(world, "%s takes a true event for a false one", node->config.name.text);
             }
             break;
         case HM_IO_ACTION_CLUSTER:
-            node->header_cluster = act.number;
+            node->header_cluster = action.number;
             break;
         case HM_IO_ACTION_READY:
             sim_trace(world, "%s: ready", node->config.name.text);
             break;
         case HM_IO_ACTION_WAITING:
-        case HM_IO_ACTION_ASK:      /* there is no other cluster */
-        case HM_IO_ACTION_ENROLLED: /* nobody here joins by a token */
-        case HM_IO_ACTION_RESOLVE:  /* addresses are what is named */
+        case HM_IO_ACTION_CLUSTER_REQUEST: /* there is no other cluster */
+        case HM_IO_ACTION_ENROLLED:        /* nobody here joins by a token */
+        case HM_IO_ACTION_RESOLVE:         /* addresses are what is named */
             break;
         case HM_IO_ACTION_STOPPED:
-            sim_trace(world, "%s: stopped, %s", node->config.name.text, hm_status_text(act.status));
+            sim_trace(world, "%s: stopped, %s", node->config.name.text,
+                      hm_status_text(action.status));
             node->stopped = true;
-            node->stop_status = act.status;
+            node->stop_status = action.status;
             break;
         case HM_IO_ACTION_REPLY:
-            if (act.number >= CLUSTER_WORKLOAD_CONNECTION) {
-                node->cluster->workload->receive_reply(node->cluster, act.number, act.bytes);
-            } else if (act.number <= WRITERS) {
-                writer_answered(node->cluster, act.number, act.bytes);
-            } else if (act.number == CLUSTER_CONNECTION) {
+            if (action.number >= CLUSTER_WORKLOAD_CONNECTION) {
+                node->cluster->workload->receive_reply(node->cluster, action.number, action.bytes);
+            } else if (action.number <= WRITERS) {
+                writer_answered(node->cluster, action.number, action.bytes);
+            } else if (action.number == CLUSTER_CONNECTION) {
                 hm_buf_clear(&node->cluster->reply);
-                hm_buf_append(&node->cluster->reply, act.bytes.data, act.bytes.size);
+                hm_buf_append(&node->cluster->reply, action.bytes.data, action.bytes.size);
             }
             break;
         case HM_IO_ACTION_HOLD:
-            hold(node, &act);
+            hold(node, &action);
             break;
         case HM_IO_ACTION_NONE:
             break;
@@ -550,8 +551,8 @@ static void perhaps_upgrade(struct cluster *cluster, struct cluster_node *node)
     uint32_t level = 0;
     for (size_t i = 0; i < cluster->control_count; i++) {
         const struct cluster_node *other = &cluster->nodes[i];
-        uint32_t told = other->runs ? hm_node_feature(other->node) : 0;
-        level = told > level ? told : level;
+        uint32_t reported = other->runs ? hm_node_feature(other->node) : 0;
+        level = reported > level ? reported : level;
     }
     if (node->config.feature == HM_FEATURE_LEVEL &&
         (level > HM_FEATURE_LEVEL || cluster->world.now > cluster->until ||
@@ -849,7 +850,7 @@ void cluster_fini(struct cluster *cluster)
     sim_world_fini(&cluster->world);
     writers_fini(cluster);
     lites_fini(cluster);
-    hm_free(cluster->facts);
+    hm_free(cluster->details);
     hm_free(cluster->records);
     hm_free(cluster->lists);
     hm_free(cluster->leaders);

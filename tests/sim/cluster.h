@@ -124,7 +124,7 @@ struct cluster {
     hm_ms settle_ms; /* from then to the end */
     hm_ms brake_ms;  /* how long the removal brake holds; 0: as long as usual */
     struct cluster_node nodes[CLUSTER_NODES_MAX];
-    struct cluster_fact *facts;
+    struct cluster_fact *details;
     size_t fact_count;
     struct cluster_records *records; /* by position */
     size_t records_count;

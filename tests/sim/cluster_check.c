@@ -77,8 +77,8 @@ static void note_list(struct cluster *cluster, const struct hm_view *view)
 static uint64_t distance(uint32_t ring, bool forward, const struct hm_id *from,
                          const struct hm_id *to)
 {
-    uint64_t a = hm_ring_place(ring, hm_ring_hash(from));
-    uint64_t b = hm_ring_place(ring, hm_ring_hash(to));
+    uint64_t a = hm_ring_position(ring, hm_ring_hash(from));
+    uint64_t b = hm_ring_position(ring, hm_ring_hash(to));
     return forward ? b - a : a - b;
 }
 
@@ -160,9 +160,9 @@ static void check_places(struct cluster_node *node, const struct hm_view *view)
     for (size_t i = hosts.first; i < hosts.end && right; i++) {
         const struct hm_bytes key = view->records.items[i]->key;
         struct hm_id id;
-        struct hm_host_place place;
-        right =
-            hm_id_parse((const char *)key.data, key.size, &id) && hm_view_place(view, &id, &place);
+        struct hm_host_address place;
+        right = hm_id_parse((const char *)key.data, key.size, &id) &&
+                hm_view_host_address(view, &id, &place);
         const struct hm_member *member = right ? hm_members_find(&view->members, &id) : NULL;
         right = right && (!member || (!place.braked && hm_name_equal(&place.name, &member->name) &&
                                       hm_addr_equal(&place.addr, &member->addr)));
@@ -202,9 +202,9 @@ static void check_control(struct cluster_node *node, const struct hm_view *view)
     check_places(node, view);
     note_list(cluster, view);
     accidents_check_view(node, view);
-    cluster->facts =
-        sim_reach(cluster->facts, &cluster->fact_count, view->index, sizeof *cluster->facts);
-    struct cluster_fact *fact = &cluster->facts[view->index];
+    cluster->details =
+        sim_reach(cluster->details, &cluster->fact_count, view->index, sizeof *cluster->details);
+    struct cluster_fact *fact = &cluster->details[view->index];
     if (fact->hash == 0) {
         fact->hash = hash;
     } else if (fact->hash != hash) {

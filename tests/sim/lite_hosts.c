@@ -70,10 +70,10 @@ static void note_news(struct cluster_lite *lite, enum lite_news news)
 {
     struct sim_world *world = &lite->cluster->world;
     switch (news) {
-    case LITE_KEPT:
+    case LITE_LEASED:
     case LITE_COMMITTED:
         sim_trace(world, "%s: kept by node %u%s", lite->name.text, lite->lease.current.ip[3] - 1u,
-                  news == LITE_KEPT ? ", not committed" : "");
+                  news == LITE_LEASED ? ", not committed" : "");
         break;
     case LITE_LIMITED:
         sim_trace(world, "%s: kept, but %s", lite->name.text, lite->lease.reason);

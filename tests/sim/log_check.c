@@ -12,8 +12,9 @@
 
 static struct group_fact *fact_of(struct group_checker *checker, uint64_t index)
 {
-    checker->facts = sim_reach(checker->facts, &checker->fact_count, index, sizeof *checker->facts);
-    return &checker->facts[index];
+    checker->details =
+        sim_reach(checker->details, &checker->fact_count, index, sizeof *checker->details);
+    return &checker->details[index];
 }
 
 void check_applied(struct group_node *node, uint64_t index, struct hm_bytes entry)

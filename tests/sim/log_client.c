@@ -41,7 +41,7 @@ static void ask(struct cluster_writer *writer)
     struct hm_message question = {.kind = HM_MSG_log_create, .log_create = {.name = writer->log}};
     writer->attempt++;
     writer->waits = true;
-    writer->asked = node;
+    writer->requested = node;
     if (writer->made) {
         question = (struct hm_message){.kind = HM_MSG_log_write,
                                        .log_write = {.name = writer->log,
@@ -61,7 +61,7 @@ static void ask(struct cluster_writer *writer)
 /* Those who do not know yet that they are left behind promise what nobody keeps. */
 static bool is_kept(const struct cluster_writer *writer)
 {
-    return hm_node_generation(writer->asked->node) == writer->cluster->generation;
+    return hm_node_generation(writer->requested->node) == writer->cluster->generation;
 }
 
 static void acknowledged(struct cluster_writer *writer, uint64_t index)

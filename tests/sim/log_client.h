@@ -20,7 +20,7 @@ struct cluster_writer {
     uint64_t seq;     /* on its way, or acknowledged */
     uint64_t attempt; /* counts questions of all entries */
     bool waits;       /* for the answer to the last question */
-    struct cluster_node *asked;
+    struct cluster_node *requested;
     uint64_t acked;                  /* every seq up to here was acknowledged, */
     uint64_t index[WRITER_SEQS_MAX]; /* as this entry of the log; 0: it went with a lost majority */
     struct hm_buf read;              /* what a node's own copy holds: the page, encoded */

@@ -134,25 +134,25 @@ static void deliver(void *context, uint64_t number, struct hm_bytes bytes)
     }
 }
 
-static void send(struct crowd_node *node, const struct hm_io_action *act)
+static void send(struct crowd_node *node, const struct hm_io_action *action)
 {
     struct sim_world *world = &node->crowd->world;
-    uint32_t slot = slot_of(&act->addr);
+    uint32_t slot = slot_of(&action->addr);
     HM_ASSERT(slot < node->crowd->count);
     struct crowd_node *target = &node->crowd->nodes[slot];
-    hm_ms delay = act->stream ? STREAM_MS : sim_between(world, 1, 3);
+    hm_ms delay = action->stream ? STREAM_MS : sim_between(world, 1, 3);
     struct hm_buf bytes = {0};
     node->crowd->messages++;
-    if (!act->stream && sim_chance(world, 5)) {
+    if (!action->stream && sim_chance(world, 5)) {
         return;
     }
-    if (act->stream && !target->runs && target->silent) {
+    if (action->stream && !target->runs && target->silent) {
         delay = CONNECT_MS;
     }
     hm_put_u64(&bytes, node->mark);
-    hm_put_u8(&bytes, act->brief);
-    hm_buf_append(&bytes, act->bytes.data, act->bytes.size);
-    sim_after_with(world, delay, deliver, target, (uint64_t)node->slot << 1 | act->stream,
+    hm_put_u8(&bytes, action->brief);
+    hm_buf_append(&bytes, action->bytes.data, action->bytes.size);
+    sim_after_with(world, delay, deliver, target, (uint64_t)node->slot << 1 | action->stream,
                    hm_buf_view(&bytes));
 }
 
@@ -183,20 +183,20 @@ static void disk_done(void *context, uint64_t number, enum hm_status status)
 static void pump(struct crowd_node *node)
 {
     struct sim_world *world = &node->crowd->world;
-    struct hm_io_action act;
-    while (hm_node_output(node->node, &act)) {
-        if (act.kind == HM_IO_ACTION_SEND) {
-            send(node, &act);
-        } else if (act.kind == HM_IO_ACTION_DISK) {
-            sim_disk_submit(&node->disk, act.ops, act.op_count, act.number);
-        } else if (act.kind == HM_IO_ACTION_CLUSTER) {
-            node->mark = act.number;
-        } else if (act.kind == HM_IO_ACTION_REPLY) {
+    struct hm_io_action action;
+    while (hm_node_output(node->node, &action)) {
+        if (action.kind == HM_IO_ACTION_SEND) {
+            send(node, &action);
+        } else if (action.kind == HM_IO_ACTION_DISK) {
+            sim_disk_submit(&node->disk, action.ops, action.op_count, action.number);
+        } else if (action.kind == HM_IO_ACTION_CLUSTER) {
+            node->mark = action.number;
+        } else if (action.kind == HM_IO_ACTION_REPLY) {
             hm_buf_clear(&node->crowd->reply);
-            hm_buf_append(&node->crowd->reply, act.bytes.data, act.bytes.size);
-        } else if (act.kind == HM_IO_ACTION_LOG) {
-            sim_trace(world, "%s: %.*s", node->config.name.text, (int)act.bytes.size,
-                      (const char *)act.bytes.data);
+            hm_buf_append(&node->crowd->reply, action.bytes.data, action.bytes.size);
+        } else if (action.kind == HM_IO_ACTION_LOG) {
+            sim_trace(world, "%s: %.*s", node->config.name.text, (int)action.bytes.size,
+                      (const char *)action.bytes.data);
         }
     }
     hm_ms deadline = hm_node_deadline(node->node);

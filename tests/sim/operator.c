@@ -67,7 +67,7 @@ void operator_begin_generation(struct cluster *cluster, uint64_t generation, uin
     cluster->generation = generation;
     cluster->recoveries++;
     for (size_t i = index + 1; i < cluster->fact_count; i++) {
-        cluster->facts[i] = (struct cluster_fact){0};
+        cluster->details[i] = (struct cluster_fact){0};
     }
     for (size_t i = position + 1; i < cluster->list_count; i++) {
         cluster->lists[i] = (struct cluster_list){0};

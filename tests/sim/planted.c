@@ -72,7 +72,7 @@ static bool find(const char *bug, const struct sim_kind *kind, uint64_t seeds,
     return WIFSIGNALED(status) || WEXITSTATUS(status) == 0;
 }
 
-static bool is_asked(const char *bug, char **names)
+static bool is_requested(const char *bug, char **names)
 {
     bool any = names[0] == NULL;
     for (; *names && !any; names++) {
@@ -84,7 +84,7 @@ static bool is_asked(const char *bug, char **names)
 int sim_planted(char **arguments)
 {
     uint64_t seeds = SEEDS;
-    size_t asked = 0;
+    size_t requested = 0;
     size_t found = 0;
     uint64_t *seed =
         mmap(NULL, sizeof *seed, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -98,12 +98,12 @@ int sim_planted(char **arguments)
     }
     for (const struct sim_suite *const *suite = sim_suites; *suite; suite++) {
         for (const struct sim_bug *bug = (*suite)->bugs; bug && bug->name; bug++) {
-            if (is_asked(bug->name, arguments)) {
-                asked++;
+            if (is_requested(bug->name, arguments)) {
+                requested++;
                 found += find(bug->name, kind_of(bug->kind), seeds, seed);
             }
         }
     }
-    printf("%zu of %zu planted bugs found\n", found, asked);
-    return asked == 0 || found != asked;
+    printf("%zu of %zu planted bugs found\n", found, requested);
+    return requested == 0 || found != requested;
 }

@@ -834,7 +834,7 @@ void group_fini(struct group *group)
     sim_net_fini(&group->net);
     sim_world_fini(&group->world);
     hm_buf_fini(&group->backup);
-    hm_free(group->checker.facts);
+    hm_free(group->checker.details);
     hm_free(group->checker.kept);
     hm_free(group->checker.leaders);
 }

@@ -87,7 +87,7 @@ struct group_fact {
 struct group_checker {
     uint64_t *kept; /* hash of what is kept, by index of the entry; 0: not known yet */
     size_t kept_count;
-    struct group_fact *facts; /* by index */
+    struct group_fact *details; /* by index */
     size_t fact_count;
     struct hm_id *leaders; /* by term */
     size_t leader_count;

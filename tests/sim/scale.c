@@ -352,7 +352,8 @@ static void drain(struct scale *scale, uint32_t number)
 {
     struct scale_node *node = &scale->nodes[number];
     struct hm_effect effect;
-    hm_swim_set_places(&node->swim, hm_feed_place(&node->feed), (struct hm_place){0});
+    hm_swim_set_positions(&node->swim, hm_feed_current_position(&node->feed),
+                          (struct hm_feed_position){0});
     drain_feed(scale, number);
     while (hm_outbox_pop(&node->slice.outbox, &effect)) {
         if (effect.kind == HM_EFFECT_SEND) {
@@ -514,8 +515,8 @@ static void digest(struct scale *scale, uint32_t number)
     hm_partial_view_start(&node->slice, scale->now, view_of(scale)->members_position,
                           members->count - 1, peers, count, true);
     if (number >= SCALE_CONTROLS) {
-        hm_feed_start(&node->feed,
-                      (struct hm_place){view_of(scale)->epoch, view_of(scale)->members_position});
+        hm_feed_start(&node->feed, (struct hm_feed_position){view_of(scale)->epoch,
+                                                             view_of(scale)->members_position});
     }
     watch(scale, node);
     drain(scale, number);
@@ -577,13 +578,13 @@ static void tick_control(struct scale *scale)
 /* ---- messages ---- */
 
 static void answer_slice(struct scale *scale, uint32_t number, const struct hm_peer *from,
-                         const struct hm_slice_ask *ask)
+                         const struct hm_neighbors_query *ask)
 {
     const struct scale_node *node = &scale->nodes[number];
     struct hm_peer peers[HM_RINGS_DEPTH];
     struct hm_member members[HM_RINGS_DEPTH] = {0};
     struct hm_buf bytes = {0};
-    struct hm_message tell = {.kind = HM_MSG_slice_tell};
+    struct hm_message tell = {.kind = HM_MSG_neighbors_reply};
     if (node->slice.position < ask->position || ask->ring >= node->slice.config.rings) {
         return;
     }
@@ -592,11 +593,11 @@ static void answer_slice(struct scale *scale, uint32_t number, const struct hm_p
         members[i].id = peers[i].id;
         members[i].addr = peers[i].addr;
     }
-    tell.slice_tell = (struct hm_slice_tell){.ring = ask->ring,
-                                             .forward = ask->forward,
-                                             .position = node->slice.position,
-                                             .members = members,
-                                             .members_count = (uint32_t)count};
+    tell.neighbors_reply = (struct hm_neighbors_reply){.ring = ask->ring,
+                                                       .forward = ask->forward,
+                                                       .position = node->slice.position,
+                                                       .members = members,
+                                                       .members_count = (uint32_t)count};
     hm_message_encode(&bytes, &tell);
     send(scale, number, from, false, hm_buf_view(&bytes));
     hm_buf_fini(&bytes);
@@ -624,10 +625,10 @@ static void take(struct scale *scale, uint32_t number, const struct hm_peer *fro
             hm_failure_decision_input(&scale->verdict, scale->now, from, message);
         }
         break;
-    case HM_MSG_slice_ask:
-        answer_slice(scale, number, from, &message->slice_ask);
+    case HM_MSG_neighbors_query:
+        answer_slice(scale, number, from, &message->neighbors_query);
         break;
-    case HM_MSG_slice_tell:
+    case HM_MSG_neighbors_reply:
         if (hm_partial_view_input(&node->slice, scale->now, from, message)) {
             watch(scale, node);
         }
@@ -635,9 +636,9 @@ static void take(struct scale *scale, uint32_t number, const struct hm_peer *fro
     case HM_MSG_ping:
     case HM_MSG_ack:
         hm_swim_input(&node->swim, scale->now, from, message);
-        hm_feed_peer_place(&node->feed, scale->now, from,
-                           message->kind == HM_MSG_ping ? message->ping.members
-                                                        : message->ack.members);
+        hm_feed_note_peer_position(&node->feed, scale->now, from,
+                                   message->kind == HM_MSG_ping ? message->ping.members
+                                                                : message->ack.members);
         break;
     case HM_MSG_probe_request:
     case HM_MSG_probe_result:
@@ -767,7 +768,7 @@ void scale_send_stale(struct scale *scale, uint32_t to, uint32_t about)
 {
     struct hm_buf body = {0};
     struct hm_buf bytes = {0};
-    struct hm_place place = hm_feed_place(&scale->nodes[to].feed);
+    struct hm_feed_position place = hm_feed_current_position(&scale->nodes[to].feed);
     struct hm_message failed = {.kind = HM_MSG_member_failed};
     struct hm_message message = {.kind = HM_MSG_feed_event};
     failed.member_failed.member.id = id_of(about);
@@ -807,9 +808,9 @@ static void found(struct scale *scale, uint32_t in)
 {
     struct hm_label roles[BATCH_MAX];
     struct hm_joiner joiners[BATCH_MAX];
-    struct hm_message request = {.kind = HM_MSG_request_found};
-    request.request_found = (struct hm_request_found){
-        .cluster = 1, .history = id_of(UINT32_MAX), .founder = member_of(0, roles)};
+    struct hm_message request = {.kind = HM_MSG_request_bootstrap};
+    request.request_bootstrap = (struct hm_request_bootstrap){
+        .cluster = 1, .history = id_of(UINT32_MAX), .first_member = member_of(0, roles)};
     commit_now(scale, &request);
     for (uint32_t first = 1; first < in; first += BATCH_MAX) {
         uint32_t count = in - first < BATCH_MAX ? in - first : BATCH_MAX;
@@ -843,7 +844,7 @@ void scale_init(struct scale *scale, uint64_t seed, uint32_t count, uint32_t in)
                                                                   .observers = observers,
                                                                   .controls = controls,
                                                                   .member = member});
-    struct hm_place place = {view_of(scale)->epoch, view_of(scale)->members_position};
+    struct hm_feed_position place = {view_of(scale)->epoch, view_of(scale)->members_position};
     for (uint32_t i = 0; i < count; i++) {
         struct scale_node *node = &scale->nodes[i];
         uint64_t node_seed = hm_random_u64(&scale->random);

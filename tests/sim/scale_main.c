@@ -194,7 +194,7 @@ static double share_at(const struct scale *scale, uint64_t position)
     for (uint32_t i = 0; i < scale->count; i++) {
         const struct scale_node *node = &scale->nodes[i];
         living += !node->dead;
-        there += !node->dead && hm_feed_place(&node->feed).position >= position;
+        there += !node->dead && hm_feed_current_position(&node->feed).position >= position;
     }
     return living ? (double)there / (double)living : 1;
 }

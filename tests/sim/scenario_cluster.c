@@ -24,22 +24,22 @@ static uint64_t cluster_of(const struct cluster_node *node)
  * cluster beside the one that lives, and gets in as a new node. */
 static void wipe(struct cluster *cluster)
 {
-    struct cluster_node *founder = &cluster->nodes[0];
-    uint64_t founded = cluster_of(founder);
-    struct hm_id old = founder->id;
+    struct cluster_node *first_member = &cluster->nodes[0];
+    uint64_t founded = cluster_of(first_member);
+    struct hm_id old = first_member->id;
     cluster_crash(cluster, 0, true);
     sim_net_died(&cluster->net, 0, false);
-    sim_disk_wipe(&founder->disk);
+    sim_disk_wipe(&first_member->disk);
     cluster_boot(cluster, 0);
     hm_ms end = cluster->world.now + 40000;
     while (cluster->world.now < end && !cluster->world.failed) {
         cluster_run(cluster, cluster->world.now + STEP_MS);
-        uint64_t now_in = cluster_of(founder);
+        uint64_t now_in = cluster_of(first_member);
         if (now_in != 0 && now_in != founded) {
             sim_fail(&cluster->world, "the founder founded a second cluster");
         }
     }
-    if (hm_id_equal(&founder->id, &old)) {
+    if (hm_id_equal(&first_member->id, &old)) {
         sim_fail(&cluster->world, "the founder has its old id without its old directory");
     }
 }
@@ -193,7 +193,7 @@ bool scenario_cluster_not_persisted(uint64_t seed, bool loud, struct sim_totals 
 /* ---- a keeper that fell with what it kept ---- */
 
 #define FALLS        4u
-#define KEPT_MS      1000u /* a lite host that starts is kept within so long, */
+#define RETENTION_MS 1000u /* a lite host that starts is kept within so long, */
 #define COMMIT_MS    8u    /* and committed so long after that, or almost; */
 #define FORGOTTEN_MS 8000u /* one that is gone is forgotten */
 
@@ -220,10 +220,10 @@ static void fall_together(struct cluster_lite *lite)
 {
     struct sim_world *world = &cluster.world;
     lite_boot(lite);
-    cluster_run(&cluster, world->now + KEPT_MS);
+    cluster_run(&cluster, world->now + RETENTION_MS);
     lite_kill(lite);
     lite_boot(lite);
-    hm_ms end = world->now + KEPT_MS;
+    hm_ms end = world->now + RETENTION_MS;
     while (!lite->lease.kept && world->now < end && sim_step(world)) {
     }
     cluster_run(&cluster, world->now + sim_between(world, 0, COMMIT_MS));

@@ -26,9 +26,9 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
 }
 
 static const struct hm_request_type requests[] = {
-    {HM_NGINX_ASK_CERTIFICATES, "list certificates", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_NGINX_ASK_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_NGINX_ASK_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_CERTIFICATES, "list certificates", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 
@@ -81,12 +81,12 @@ static enum hm_status on_request(struct hm_module_ctx *ctx, const struct hm_requ
     enum hm_status status = HM_OK;
     hm_request_message(request, &bytes);
     bool is_for_role =
-        hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_role_ask, &arena, &message) == HM_OK;
-    uint32_t number = is_for_role ? message.role_ask.number : 0;
-    bool is_for_store = is_for_role && hm_name_is(&message.role_ask.role, "store");
+        hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_role_call, &arena, &message) == HM_OK;
+    uint32_t number = is_for_role ? message.role_call.number : 0;
+    bool is_for_store = is_for_role && hm_name_is(&message.role_call.role, "store");
     if (hm_text_is(hm_bytes_of_text(hm_request_name(request)), "checks_query")) {
         put_instances(&body);
-    } else if (number == HM_DNS_ASK_ZONES) {
+    } else if (number == HM_DNS_REQUEST_ZONES) {
         put_page(&body);
     } else if (is_for_store && number == STORE_STATUS) {
         put_datasets(&body);

@@ -189,8 +189,8 @@ static void on_take(struct hm_module_ctx *ctx, const struct hm_role_request *que
 {
     const struct lease *lease = hm_module_state(ctx);
     bool is_own = hm_id_is_none(&question->from); /* a command on this machine */
-    struct hm_id asker = is_own ? hm_module_node_id(ctx) : question->from;
-    const struct hm_module_member *holder = hm_module_find_member(ctx, &asker);
+    struct hm_id requester = is_own ? hm_module_node_id(ctx) : question->from;
+    const struct hm_module_member *holder = hm_module_find_member(ctx, &requester);
     struct hm_name name;
     uint64_t for_ms = 0;
     char word[HM_NAME_MAX + 1] = "";

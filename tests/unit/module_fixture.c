@@ -55,7 +55,7 @@ void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const ch
 {
     va_list arguments;
     va_start(arguments, format);
-    append_line(&ctx->facts, key, "=", format, arguments);
+    append_line(&ctx->details, key, "=", format, arguments);
     va_end(arguments);
 }
 
@@ -286,7 +286,7 @@ void fixture_fini(struct hm_module_ctx *ctx)
     }
     hm_view_fini(&ctx->view);
     hm_buf_fini(&ctx->logs);
-    hm_buf_fini(&ctx->facts);
+    hm_buf_fini(&ctx->details);
     hm_buf_fini(&ctx->published);
     hm_buf_fini(&ctx->answer);
     hm_buf_fini(&ctx->kept);
@@ -301,18 +301,18 @@ void fixture_fini(struct hm_module_ctx *ctx)
 const struct hm_conf_node *fixture_conf(struct hm_module_ctx *ctx, const char *yaml)
 {
     const struct hm_module *module = ctx->module;
-    struct hm_conf_part parts[2];
+    struct hm_conf_extension parts[2];
     size_t count = 0;
     struct hm_conf_errors errors = {0};
     if (module->schema) {
-        parts[count++] = (struct hm_conf_part){.section = module->name,
-                                               .schema = module->schema,
-                                               .module = module->name,
-                                               .loaded = true};
+        parts[count++] = (struct hm_conf_extension){.section = module->name,
+                                                    .schema = module->schema,
+                                                    .module = module->name,
+                                                    .loaded = true};
     }
     if (module->root) {
-        parts[count++] =
-            (struct hm_conf_part){.schema = module->root, .module = module->name, .loaded = true};
+        parts[count++] = (struct hm_conf_extension){
+            .schema = module->root, .module = module->name, .loaded = true};
     }
     const struct hm_conf_schema *schema =
         hm_conf_compose(&ctx->arena, &hm_conf_root_schema, parts, count);

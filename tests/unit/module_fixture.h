@@ -32,7 +32,7 @@ struct hm_module_ctx {
     bool asked_by_owner;     /* requests come from root */
     bool doubts_roles;       /* no control node confirms the roles of an asker */
     struct hm_buf logs;      /* event and the rest, a line each */
-    struct hm_buf facts;     /* key=value, a line each */
+    struct hm_buf details;   /* key=value, a line each */
     struct hm_buf published; /* encoded */
     hm_rejection_handler *on_rejections;
     uint64_t seq;         /* of what was published */

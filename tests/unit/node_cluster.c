@@ -50,10 +50,10 @@ bool indexes_repeat;
 
 static void note_event(struct hm_module_ctx *ctx, const struct hm_module_event *event)
 {
-    struct told *told = hm_module_state(ctx);
+    struct reported *reported = hm_module_state(ctx);
     char name[16] = "?";
-    assert_true(event->index > told->last || told->last >= FORGED_INDEX || indexes_repeat);
-    told->last = event->index;
+    assert_true(event->index > reported->last || reported->last >= FORGED_INDEX || indexes_repeat);
+    reported->last = event->index;
     if (event->kind == HM_EVENT_USER) {
         snprintf(name, sizeof name, "%.*s", (int)event->name.size, (const char *)event->name.data);
     } else if (event->kind == HM_EVENT_MEMBER_JOINED) {
@@ -61,24 +61,24 @@ static void note_event(struct hm_module_ctx *ctx, const struct hm_module_event *
     } else if (event->kind == HM_EVENT_MEMBER_FAILED || event->kind == HM_EVENT_MEMBER_LEFT) {
         name[0] = '-';
     }
-    size_t used = strlen(told->text);
-    if (used + strlen(name) >= sizeof told->text) {
-        memmove(told->text, told->text + used - TOLD_BYTES / 2, TOLD_BYTES / 2 + 1);
+    size_t used = strlen(reported->text);
+    if (used + strlen(name) >= sizeof reported->text) {
+        memmove(reported->text, reported->text + used - TOLD_BYTES / 2, TOLD_BYTES / 2 + 1);
         used = TOLD_BYTES / 2;
     }
-    snprintf(told->text + used, sizeof told->text - used, "%s", name);
+    snprintf(reported->text + used, sizeof reported->text - used, "%s", name);
 }
 
 /* "told": the answer says what this node was told. */
 static enum hm_status tell_told(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
-    struct told *told = hm_module_state(ctx);
+    struct reported *reported = hm_module_state(ctx);
     if (request->message->kind != HM_MSG_withdraw) {
         return HM_NOT_FOUND;
     }
     hm_module_answer(ctx, request,
                      &(struct hm_message){.kind = HM_MSG_answer,
-                                          .answer = {.reason = hm_bytes_of_text(told->text)}});
+                                          .answer = {.reason = hm_bytes_of_text(reported->text)}});
     return HM_OK;
 }
 
@@ -115,7 +115,7 @@ static const struct hm_request_type dns_requests[] = {
     {1, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {2, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {124, "echo", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNS_ASK_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_DNS_REQUEST_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_CHALLENGE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {0},
 };
@@ -124,7 +124,7 @@ const struct hm_module control_module = {.abi = HM_MODULE_ABI,
                                          .kind = HM_MODULE_ROLE,
                                          .name = "control",
                                          .roles = control_roles,
-                                         .state_size = sizeof(struct told),
+                                         .state_size = sizeof(struct reported),
                                          .event = note_event,
                                          .request = tell_told};
 const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
@@ -132,7 +132,7 @@ const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                      .name = "dns",
                                      .roles = dns_roles,
                                      .feeds = HM_FEEDS_STATE,
-                                     .state_size = sizeof(struct told),
+                                     .state_size = sizeof(struct reported),
                                      .event = note_event,
                                      .request = tell_told,
                                      .requests = dns_requests,
@@ -143,7 +143,7 @@ const struct hm_module host_module = {.abi = HM_MODULE_ABI,
                                       .roles = host_roles,
                                       .tracked_roles = dns_roles,
                                       .start = publish_web,
-                                      .state_size = sizeof(struct told),
+                                      .state_size = sizeof(struct reported),
                                       .event = note_event,
                                       .request = announce};
 
@@ -154,72 +154,73 @@ struct hm_addr addr_of(size_t number)
     return (struct hm_addr){.family = 4, .ip = {10, 0, 0, (uint8_t)(number + 1)}, .port = 9610};
 }
 
-static void log_line(struct cluster *cluster, size_t number, const struct hm_io_action *act)
+static void log_line(struct cluster *cluster, size_t number, const struct hm_io_action *action)
 {
     static const char none[] = "udp=no tcp=no";
-    cluster->warnings += act->level == HM_LOG_WARN;
-    cluster->unreached += memmem(act->bytes.data, act->bytes.size, none, strlen(none)) != NULL;
-    for (size_t i = 0; i < act->bytes.size; i++) {
-        assert_true(act->bytes.data[i] >= ' '); /* one line, whatever others say in it */
+    cluster->warnings += action->level == HM_LOG_WARN;
+    cluster->unreached +=
+        memmem(action->bytes.data, action->bytes.size, none, strlen(none)) != NULL;
+    for (size_t i = 0; i < action->bytes.size; i++) {
+        assert_true(action->bytes.data[i] >= ' '); /* one line, whatever others say in it */
     }
     if (getenv("HM_TEST_LOG")) {
         printf("%8llu %s %.*s\n", (unsigned long long)cluster->now,
-               cluster->configs[number].name.text, (int)act->bytes.size,
-               (const char *)act->bytes.data);
+               cluster->configs[number].name.text, (int)action->bytes.size,
+               (const char *)action->bytes.data);
     }
 }
 
 void drain(struct cluster *cluster, size_t number)
 {
-    struct hm_io_action act;
-    while (hm_node_output(cluster->nodes[number], &act)) {
-        if (act.kind == HM_IO_ACTION_SEND) {
-            size_t to = act.addr.ip[3] - 1u; /* or one that was made up */
-            cluster->datagrams[to < HM_COUNT(cluster->datagrams) ? to : 0] += !act.stream;
+    struct hm_io_action action;
+    while (hm_node_output(cluster->nodes[number], &action)) {
+        if (action.kind == HM_IO_ACTION_SEND) {
+            size_t to = action.addr.ip[3] - 1u; /* or one that was made up */
+            cluster->datagrams[to < HM_COUNT(cluster->datagrams) ? to : 0] += !action.stream;
             cluster->sent++;
             cluster->packets =
                 hm_grow(cluster->packets, cluster->packet_count, sizeof *cluster->packets);
             cluster->packets[cluster->packet_count++] =
                 (struct packet){.at = cluster->now + DELAY_MS,
                                 .from = number,
-                                .to = act.addr,
-                                .stream = act.stream,
+                                .to = action.addr,
+                                .stream = action.stream,
                                 .cluster = cluster->cluster_ids[number],
-                                .bytes = hm_bytes_copy(act.bytes)};
-        } else if (act.kind == HM_IO_ACTION_HOLD) {
-            cluster->held[number][act.addr.ip[3] - 1] = act.hold;
-        } else if (act.kind == HM_IO_ACTION_CLUSTER) {
-            cluster->cluster_ids[number] = act.number;
-        } else if (act.kind == HM_IO_ACTION_REPLY) {
+                                .bytes = hm_bytes_copy(action.bytes)};
+        } else if (action.kind == HM_IO_ACTION_HOLD) {
+            cluster->held[number][action.addr.ip[3] - 1] = action.hold;
+        } else if (action.kind == HM_IO_ACTION_CLUSTER) {
+            cluster->cluster_ids[number] = action.number;
+        } else if (action.kind == HM_IO_ACTION_REPLY) {
             hm_buf_clear(&cluster->reply);
-            hm_buf_append(&cluster->reply, act.bytes.data, act.bytes.size);
-        } else if (act.kind == HM_IO_ACTION_ENROLLED) {
+            hm_buf_append(&cluster->reply, action.bytes.data, action.bytes.size);
+        } else if (action.kind == HM_IO_ACTION_ENROLLED) {
             hm_buf_clear(&cluster->enrolled);
-            hm_buf_append(&cluster->enrolled, act.bytes.data, act.bytes.size);
-            cluster->enrolled_status = act.status;
-        } else if (act.kind == HM_IO_ACTION_DISK) {
-            if (act.ops[0].kind == HM_DISK_REMOVE &&
-                strcmp(act.ops[0].file, HM_NODE_BOOTSTRAP_FILE) == 0) {
+            hm_buf_append(&cluster->enrolled, action.bytes.data, action.bytes.size);
+            cluster->enrolled_status = action.status;
+        } else if (action.kind == HM_IO_ACTION_DISK) {
+            if (action.ops[0].kind == HM_DISK_REMOVE &&
+                strcmp(action.ops[0].file, HM_NODE_BOOTSTRAP_FILE) == 0) {
                 cluster->marked[number] = cluster->full[number];
-            } else if (!cluster->full[number] && strcmp(act.ops[0].file, "identity") == 0) {
+            } else if (!cluster->full[number] && strcmp(action.ops[0].file, "identity") == 0) {
                 hm_buf_clear(&cluster->identities[number]);
-                hm_buf_append(&cluster->identities[number], act.ops[0].bytes.data,
-                              act.ops[0].bytes.size);
+                hm_buf_append(&cluster->identities[number], action.ops[0].bytes.data,
+                              action.ops[0].bytes.size);
             } else if (!cluster->full[number] &&
-                       strcmp(act.ops[0].file, HM_NODE_TRUSTED_FILE) == 0) {
-                hm_buf_set(&cluster->lists[number], act.ops[0].bytes);
+                       strcmp(action.ops[0].file, HM_NODE_TRUSTED_FILE) == 0) {
+                hm_buf_set(&cluster->lists[number], action.ops[0].bytes);
             }
-            hm_node_disk_done(cluster->nodes[number], cluster->now, act.number,
+            hm_node_disk_done(cluster->nodes[number], cluster->now, action.number,
                               cluster->full[number] ? HM_NO_SPACE : HM_OK);
-        } else if (act.kind == HM_IO_ACTION_RESOLVE) {
+        } else if (action.kind == HM_IO_ACTION_RESOLVE) {
             cluster->resolves[number]++;
-        } else if (act.kind == HM_IO_ACTION_WAITING) {
+        } else if (action.kind == HM_IO_ACTION_WAITING) {
             cluster->waits[number]++;
-        } else if (act.kind == HM_IO_ACTION_STOPPED) {
+        } else if (action.kind == HM_IO_ACTION_STOPPED) {
             cluster->stopped[number] = true;
-            cluster->ends[number] = act.status;
-        } else if (act.kind == HM_IO_ACTION_LOG) {
-            log_line(cluster, number, &act);
+            cluster->ends[number] = action.status;
+        } else if (action.kind == HM_IO_ACTION_LOG) {
+            log_line(cluster, number, &action);
         }
     }
 }

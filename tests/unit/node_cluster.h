@@ -16,7 +16,7 @@
 
 /* What the role of a node was told of the feed: a letter an event, or the name of a user event. At
  * least the latest half of TOLD_BYTES is there. */
-struct told {
+struct reported {
     char text[TOLD_BYTES];
     uint64_t last; /* index */
 };
@@ -75,7 +75,7 @@ struct cluster {
     size_t waits[NODES_MAX];     /* they said that they wait for other control nodes */
     size_t warnings;             /* lines of the log */
     size_t unreached;            /* those that say that a joiner is reached by nothing */
-    bool marked[NODES_MAX];      /* file `founder` is in their data directories */
+    bool marked[NODES_MAX];      /* file `first_member` is in their data directories */
     struct hm_buf reply;         /* the last one to a control connection */
     bool as_owner;               /* commands come from root */
     struct hm_buf enrolled;      /* what the last machine with a join token was told */

@@ -59,7 +59,7 @@ static inline struct hm_node_key new_key(uint16_t number)
     return key;
 }
 
-static inline struct voice stranger(uint16_t number)
+static inline struct voice unknown_peer(uint16_t number)
 {
     struct hm_node_key key = new_key(number);
     return (struct voice){hm_node_key_name(&key, (struct hm_id){{1}}), key.id, addr_of(OUTSIDE)};
@@ -164,9 +164,11 @@ static inline const struct hm_member *member_with(const struct cluster *cluster,
 static inline bool is_permitted(const struct cluster *cluster, struct hm_id key, const char *role)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    return hm_authorization_of_key(view_of(cluster, leader_of(cluster)), &key, &arena, &permit) &&
-           !permit.revoked && (!role || hm_roles_have(permit.roles, permit.roles_count, role));
+    struct hm_authorization authorization;
+    return hm_authorization_of_key(view_of(cluster, leader_of(cluster)), &key, &arena,
+                                   &authorization) &&
+           !authorization.revoked &&
+           (!role || hm_roles_have(authorization.roles, authorization.roles_count, role));
 }
 
 static inline struct hm_message join_of(const struct cluster *cluster, struct voice who,

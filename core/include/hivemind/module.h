@@ -396,7 +396,7 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
  * - vhosts_reserved: virtual hosts whose service is absent (message vacant_vhost). After a
  *   failure, they also remain in scope vhosts.
  * - tokens: join tokens and the nodes that used them.
- * - host_places: the name and address of each host (message host_place, same key as in hosts).
+ * - host_places: the name and address of each host (message host_address, same key as in hosts).
  * - permits: the authorization records. The record HM_EXPOSED "ROLE" is rewritten whenever a
  *   machine that could read the role's secrets is revoked. */
 #define HM_SCOPE_HOSTS          "hosts"

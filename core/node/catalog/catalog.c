@@ -1,5 +1,5 @@
 /* The service catalog. A host's config can arrive by push (hm_catalog_push) and from the log
- * (take_committed). The newer version takes precedence, regardless of the order of arrival. */
+ * (apply_committed). The newer version takes precedence, regardless of the order of arrival. */
 #include "core/node/catalog/catalog.h"
 
 #include "core/base/memory.h"
@@ -48,15 +48,15 @@ static void ignore_note(void *, const struct hm_change_note *)
 
 /* ---- changes ---- */
 
-static void tell_change(struct hm_catalog *catalog, const struct hm_change_note *note)
+static void notify_change(struct hm_catalog *catalog, const struct hm_change_note *note)
 {
     if (!catalog->quiet) {
         catalog->changed(catalog->context, note);
     }
 }
 
-static void tell_sides(struct hm_catalog *catalog, const struct hm_catalog_side *before,
-                       const struct hm_catalog_side *after, bool all)
+static void notify_differences(struct hm_catalog *catalog, const struct hm_catalog_side *before,
+                               const struct hm_catalog_side *after, bool all)
 {
     if (!catalog->quiet) {
         hm_config_changes_report(before, after, all, catalog->changed, catalog->context);
@@ -107,7 +107,7 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
                              &catalog->entries.offers, entry->failed_at);
     }
     if (before.config || after.config) {
-        tell_sides(catalog, &before, &after, false);
+        notify_differences(catalog, &before, &after, false);
     }
     hm_packed_config_fini(&old);
 }
@@ -115,8 +115,8 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
 /* Stores a newer config, without the addresses that cannot reach the host from this node. A host
  * with no remaining address is reached at its member address. A lite client with no address has
  * ended. */
-static enum hm_status take_config(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
-                                  const struct hm_host_state *state, bool shared)
+static enum hm_status store_config(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
+                                   const struct hm_host_state *state, bool shared)
 {
     struct hm_held held;
     if (hm_packed_config_read(state->config, &held) != HM_OK) {
@@ -140,20 +140,20 @@ static bool has_role(const struct hm_label *roles, size_t count, const struct hm
 }
 
 /* Sends one change note for each role in `roles` that is not in `others`. */
-static void tell_roles(struct hm_catalog *catalog, const struct hm_label *roles, size_t count,
-                       const struct hm_label *others, size_t other_count)
+static void notify_roles(struct hm_catalog *catalog, const struct hm_label *roles, size_t count,
+                         const struct hm_label *others, size_t other_count)
 {
     for (size_t i = 0; i < count; i++) {
         if (!has_role(others, other_count, &roles[i].name)) {
-            tell_change(catalog,
-                        &(struct hm_change_note){.kind = HM_CHANGE_MEMBERS, .name = roles[i].name});
+            notify_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_MEMBERS,
+                                                            .name = roles[i].name});
         }
     }
 }
 
 /* Updates the entry with the member's current name, address and roles. */
-static void take_member(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
-                        const struct hm_member *member)
+static void update_member(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
+                          const struct hm_member *member)
 {
     struct hm_label *old_roles = entry->roles;
     size_t old_count = entry->role_count;
@@ -174,10 +174,10 @@ static void take_member(struct hm_catalog *catalog, struct hm_catalog_entry *ent
     }
     struct hm_catalog_side after = side_of(entry);
     if (moved && after.config) {
-        tell_sides(catalog, &before, &after, true);
+        notify_differences(catalog, &before, &after, true);
     }
-    tell_roles(catalog, old_roles, old_count, entry->roles, moved ? 0 : entry->role_count);
-    tell_roles(catalog, entry->roles, entry->role_count, old_roles, old_count);
+    notify_roles(catalog, old_roles, old_count, entry->roles, moved ? 0 : entry->role_count);
+    notify_roles(catalog, entry->roles, entry->role_count, old_roles, old_count);
     hm_free(old_roles);
 }
 
@@ -188,12 +188,12 @@ static void drop_host(struct hm_catalog *catalog, struct hm_catalog_entry *entry
     size_t role_count = entry->role_count;
     entry->roles = NULL;
     hm_host_table_remove(&catalog->entries, entry);
-    tell_roles(catalog, roles, role_count, NULL, 0);
+    notify_roles(catalog, roles, role_count, NULL, 0);
     hm_free(roles);
 }
 
 /* Applies the committed config of an entry if that config is newer. */
-static void take_committed(struct hm_catalog *catalog, struct hm_catalog_entry *entry)
+static void apply_committed(struct hm_catalog *catalog, struct hm_catalog_entry *entry)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_host_state state = {0};
@@ -207,7 +207,7 @@ static void take_committed(struct hm_catalog *catalog, struct hm_catalog_entry *
             serve_host(catalog, entry, NULL);
         }
     } else if (is_news(entry, &state)) {
-        (void)take_config(catalog, entry, &state, entry->shared);
+        (void)store_config(catalog, entry, &state, entry->shared);
     }
 }
 
@@ -250,8 +250,8 @@ void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host)
         entry->seen = true;
         entry->failed_at = member == &was ? entry->failed_at : 0;
         set_doubts(catalog, entry, member == &was, entry->host.suspect_until);
-        take_member(catalog, entry, member);
-        take_committed(catalog, entry);
+        update_member(catalog, entry, member);
+        apply_committed(catalog, entry);
     } else if (entry && recorded) {
         set_doubts(catalog, entry, false, entry->host.suspect_until);
     } else if (entry) {
@@ -280,8 +280,8 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
     entry->host.keeper = lite.keeper;
     set_doubts(catalog, entry, hm_view_braked(catalog->view, &lite.id, &braked),
                entry->host.suspect_until);
-    take_member(catalog, entry, &like);
-    take_committed(catalog, entry);
+    update_member(catalog, entry, &like);
+    apply_committed(catalog, entry);
 }
 
 /* ---- pushed configs ---- */
@@ -317,7 +317,7 @@ enum hm_status hm_catalog_push(struct hm_catalog *catalog, const struct hm_host_
     if (!hm_id_is_none(&entry->host.keeper) && !hm_host_config_fits_lite(bare.config)) {
         return HM_BAD_BYTES;
     }
-    enum hm_status status = take_config(catalog, entry, &bare, true);
+    enum hm_status status = store_config(catalog, entry, &bare, true);
     if (status == HM_OK) {
         entry->pushed = state->version;
         entry->signer = hm_signature_signer(state->config);
@@ -346,7 +346,7 @@ void hm_catalog_fail(struct hm_catalog *catalog, const struct hm_id *host, uint6
 
 /* ---- reconciliation with other consumers ---- */
 
-static struct hm_reconcile_host shown(const struct hm_catalog_entry *entry)
+static struct hm_reconcile_host to_reconcile_host(const struct hm_catalog_entry *entry)
 {
     return (struct hm_reconcile_host){entry->host.id, entry->host.version, entry->shared};
 }
@@ -356,7 +356,7 @@ bool hm_catalog_find_version(const struct hm_catalog *catalog, const struct hm_i
 {
     const struct hm_catalog_entry *entry = find_admitted(catalog, host);
     if (entry) {
-        *out = shown(entry);
+        *out = to_reconcile_host(entry);
     }
     return entry != NULL;
 }
@@ -368,12 +368,12 @@ bool hm_catalog_next_shared(const struct hm_catalog *catalog, size_t *cursor,
     while ((entry = hm_host_table_next(&catalog->entries, cursor)) && !entry->shared) {
     }
     if (entry) {
-        *out = shown(entry);
+        *out = to_reconcile_host(entry);
     }
     return entry != NULL;
 }
 
-const struct hm_reconcile_part *hm_catalog_parts(const struct hm_catalog *catalog)
+const struct hm_reconcile_bucket *hm_catalog_buckets(const struct hm_catalog *catalog)
 {
     return catalog->entries.parts;
 }
@@ -436,7 +436,7 @@ static void end_withdrawn(struct hm_catalog *catalog, hm_ms now)
     while (catalog->withdrawn_count && catalog->withdrawn[0].until <= now) {
         struct hm_bytes vhost = catalog->withdrawn[0].vhost;
         HM_REMOVE(catalog->withdrawn, catalog->withdrawn_count, 0, 1);
-        tell_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_VHOST, .key = vhost});
+        notify_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_VHOST, .key = vhost});
         hm_bytes_free(vhost);
     }
     if (catalog->withdrawn_count) {
@@ -486,10 +486,10 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
     if (now < catalog->spared_until && hm_name_is(scope, HM_SCOPE_PERMITS)) {
         expire_at(catalog, now);
     }
-    tell_change(catalog,
-                &(struct hm_change_note){.kind = is_vhost ? HM_CHANGE_VHOST : HM_CHANGE_RECORD,
-                                         .scope = *scope,
-                                         .key = key});
+    notify_change(catalog,
+                  &(struct hm_change_note){.kind = is_vhost ? HM_CHANGE_VHOST : HM_CHANGE_RECORD,
+                                           .scope = *scope,
+                                           .key = key});
 }
 
 static void load_view(struct hm_catalog *catalog)
@@ -549,7 +549,7 @@ void hm_catalog_drop(struct hm_catalog *catalog, bool doubts)
 void hm_catalog_reload(struct hm_catalog *catalog)
 {
     load_view(catalog);
-    tell_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
+    notify_change(catalog, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
 }
 
 struct hm_catalog *hm_catalog_new(const struct hm_view *view, const struct hm_addr *own,
@@ -628,19 +628,19 @@ const struct hm_name *hm_catalog_next_lost_service(const struct hm_catalog *cata
 }
 
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
-                          hm_catalog_see_instance *each, void *context)
+                          hm_catalog_visit_instance *each, void *context)
 {
     hm_catalog_site_instances(catalog, service, (struct hm_bytes){0}, each, context);
 }
 
 void hm_catalog_site_instances(const struct hm_catalog *catalog, const struct hm_name *service,
-                               struct hm_bytes site, hm_catalog_see_instance *each, void *context)
+                               struct hm_bytes site, hm_catalog_visit_instance *each, void *context)
 {
     hm_host_table_instances(&catalog->entries, service, site, catalog->own, each, context);
 }
 
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,
-                               hm_catalog_see_instance *each, void *context)
+                               hm_catalog_visit_instance *each, void *context)
 {
     hm_host_table_instances_of(&catalog->entries, name, catalog->own, each, context);
 }

@@ -69,7 +69,7 @@ bool hm_catalog_find_version(const struct hm_catalog *catalog, const struct hm_i
                              struct hm_reconcile_host *out);
 bool hm_catalog_next_shared(const struct hm_catalog *catalog, size_t *cursor,
                             struct hm_reconcile_host *out);
-const struct hm_reconcile_part *hm_catalog_parts(const struct hm_catalog *catalog);
+const struct hm_reconcile_bucket *hm_catalog_buckets(const struct hm_catalog *catalog);
 /* Appends the newest config of a host to `out`, exactly as it was received. */
 void hm_catalog_write_config(const struct hm_catalog *catalog, const struct hm_id *host,
                              struct hm_buf *out);
@@ -118,15 +118,16 @@ void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *ho
 /* Calls `each` for every instance of a service, once for each address of a host, ordered by host
  * name. The instance is valid only during the call. */
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
-                          hm_catalog_see_instance *each, void *context);
+                          hm_catalog_visit_instance *each, void *context);
 /* Like hm_catalog_instances(), but only for instances that announce the virtual host `site`. An
  * empty `site` matches all instances. */
 void hm_catalog_site_instances(const struct hm_catalog *catalog, const struct hm_name *service,
-                               struct hm_bytes site, hm_catalog_see_instance *each, void *context);
+                               struct hm_bytes site, hm_catalog_visit_instance *each,
+                               void *context);
 /* Like hm_catalog_instances(), for the instances of the host that hm_catalog_host_named()
  * returns, in the order of its config. */
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,
-                               hm_catalog_see_instance *each, void *context);
+                               hm_catalog_visit_instance *each, void *context);
 /* Finds the service that owns a virtual host, given in lower case. Returns false if no owner is
  * committed. A withdrawn virtual host that is reserved for its service is still found for 10 s,
  * because a deployment may announce it again. */

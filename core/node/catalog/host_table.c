@@ -60,7 +60,7 @@ struct hm_catalog_entry *hm_host_table_add(struct hm_catalog_entries *entries,
     return entry;
 }
 
-static void discard(struct hm_catalog_entry *entry)
+static void free_entry(struct hm_catalog_entry *entry)
 {
     hm_packed_config_fini(&entry->held);
     hm_free(entry->roles);
@@ -86,7 +86,7 @@ void hm_host_table_remove(struct hm_catalog_entries *entries, struct hm_catalog_
     hm_index_remove(&entries->by_id, hm_hash_id(0, &entry->host.id), entry->slot);
     entries->items[entry->slot] = NULL;
     entries->free = entry->slot < entries->free ? entry->slot : entries->free;
-    discard(entry);
+    free_entry(entry);
 }
 
 void hm_host_table_file(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry)
@@ -115,7 +115,7 @@ void hm_host_table_unfile(struct hm_catalog_entries *entries, struct hm_catalog_
 
 void hm_host_table_instances(const struct hm_catalog_entries *entries,
                              const struct hm_name *service, struct hm_bytes site,
-                             const struct hm_addr *own, hm_catalog_see_instance *each,
+                             const struct hm_addr *own, hm_catalog_visit_instance *each,
                              void *context)
 {
     const struct hm_offer *offer = hm_service_index_find(&entries->offers, service);
@@ -134,7 +134,7 @@ void hm_host_table_instances(const struct hm_catalog_entries *entries,
 
 void hm_host_table_instances_of(const struct hm_catalog_entries *entries,
                                 const struct hm_name *host, const struct hm_addr *own,
-                                hm_catalog_see_instance *each, void *context)
+                                hm_catalog_visit_instance *each, void *context)
 {
     const struct hm_catalog_entry *entry = hm_host_table_named(entries, host);
     for (uint32_t i = 0; entry && i < entry->host.config->services_count; i++) {
@@ -146,7 +146,7 @@ void hm_host_table_fini(struct hm_catalog_entries *entries)
 {
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(entries, &cursor));) {
-        discard(entry);
+        free_entry(entry);
     }
     hm_free(entries->items);
     hm_index_fini(&entries->by_id);

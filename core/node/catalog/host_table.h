@@ -30,11 +30,11 @@ struct hm_catalog_entry {
 struct hm_catalog_entries {
     struct hm_catalog_entry **items; /* NULL: a free slot */
     size_t count;
-    size_t free;                                        /* no slot below this index is free */
-    struct hm_index by_id;                              /* all hosts */
-    struct hm_index by_name;                            /* see hm_host_table_file() */
-    struct hm_offers offers;                            /* see hm_host_table_file() */
-    struct hm_reconcile_part parts[HM_RECONCILE_PARTS]; /* sums over shared entries */
+    size_t free;                                            /* no slot below this index is free */
+    struct hm_index by_id;                                  /* all hosts */
+    struct hm_index by_name;                                /* see hm_host_table_file() */
+    struct hm_offers offers;                                /* see hm_host_table_file() */
+    struct hm_reconcile_bucket parts[HM_RECONCILE_BUCKETS]; /* sums over shared entries */
 };
 
 /* Returns the entry of a host, or NULL. */
@@ -67,10 +67,10 @@ void hm_host_table_unfile(struct hm_catalog_entries *entries, struct hm_catalog_
  * `site` matches all instances. See hm_catalog_instances_of(). */
 void hm_host_table_instances(const struct hm_catalog_entries *entries,
                              const struct hm_name *service, struct hm_bytes site,
-                             const struct hm_addr *own, hm_catalog_see_instance *each,
+                             const struct hm_addr *own, hm_catalog_visit_instance *each,
                              void *context);
 /* Calls `each` for every instance of the host with this name. */
 void hm_host_table_instances_of(const struct hm_catalog_entries *entries,
                                 const struct hm_name *host, const struct hm_addr *own,
-                                hm_catalog_see_instance *each, void *context);
+                                hm_catalog_visit_instance *each, void *context);
 void hm_host_table_fini(struct hm_catalog_entries *entries);

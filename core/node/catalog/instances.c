@@ -43,7 +43,7 @@ struct hm_catalog_instance hm_catalog_instance_of(const struct hm_catalog_host *
 }
 
 void hm_catalog_instances_of(const struct hm_catalog_host *host, const struct hm_service *service,
-                             const struct hm_addr *own, hm_catalog_see_instance *each,
+                             const struct hm_addr *own, hm_catalog_visit_instance *each,
                              void *context)
 {
     const struct hm_host_config *config = host->config;

@@ -21,12 +21,12 @@ struct hm_catalog_instance {
 /* Returns the instance for a host's service, without an address. */
 struct hm_catalog_instance hm_catalog_instance_of(const struct hm_catalog_host *host,
                                                   const struct hm_service *service);
-typedef void hm_catalog_see_instance(void *context, const struct hm_catalog_instance *instance);
+typedef void hm_catalog_visit_instance(void *context, const struct hm_catalog_instance *instance);
 /* Calls `each` for the instances of one service of a host, once for each address whose scope is
  * at least as wide as the scope of `own`. If `own` is NULL, all addresses are used. The instance
  * is valid only during the call. */
 void hm_catalog_instances_of(const struct hm_catalog_host *host, const struct hm_service *service,
-                             const struct hm_addr *own, hm_catalog_see_instance *each,
+                             const struct hm_addr *own, hm_catalog_visit_instance *each,
                              void *context);
 /* Removes the addresses with a narrower scope than `own` from a config. Removes nothing if `own`
  * is NULL. */

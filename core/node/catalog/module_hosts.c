@@ -75,8 +75,8 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     instances->items[instances->count++].addr = addr;
 }
 
-static void see_host(const struct hm_catalog_host *host, uint64_t index,
-                     hm_module_host_visitor *see, void *context)
+static void visit_host(const struct hm_catalog_host *host, uint64_t index,
+                       hm_module_host_visitor *see, void *context)
 {
     const struct hm_host_config *config = host->config;
     size_t most = config->services_count * hm_max(config->addresses_count, 1);
@@ -114,10 +114,10 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
     bool is_decoded =
         config && place &&
         hm_message_decode_only(config->value, HM_MSG_push, &arena, &push) == HM_OK &&
-        hm_message_decode_only(place->value, HM_MSG_host_place, &arena, &message) == HM_OK &&
+        hm_message_decode_only(place->value, HM_MSG_host_address, &arena, &message) == HM_OK &&
         hm_packed_config_read(push.push.state.config, held) == HM_OK;
     if (is_decoded) {
-        const struct hm_host_place *said = &message.host_place;
+        const struct hm_host_address *said = &message.host_address;
         *host = (struct hm_catalog_host){.id = push.push.state.host,
                                          .name = said->name,
                                          .addr = said->addr,
@@ -130,8 +130,8 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
     return is_decoded;
 }
 
-bool hm_module_hosts_see_committed(const struct hm_view *view, struct hm_bytes key,
-                                   hm_module_host_visitor *see, void *context)
+bool hm_module_hosts_visit_committed(const struct hm_view *view, struct hm_bytes key,
+                                     hm_module_host_visitor *see, void *context)
 {
     struct hm_catalog_host host;
     struct hm_held held;
@@ -139,18 +139,18 @@ bool hm_module_hosts_see_committed(const struct hm_view *view, struct hm_bytes k
     bool there = read_committed(&view->records, key, &host, &held, &index);
     if (there) {
         host.config = &held.config;
-        see_host(&host, index, see, context);
+        visit_host(&host, index, see, context);
         hm_packed_config_fini(&held);
     }
     return there;
 }
 
-void hm_module_hosts_see_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
-                                       void *context)
+void hm_module_hosts_visit_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
+                                         void *context)
 {
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_HOST_ADDRESSES);
     for (size_t i = range.first; i < range.end; i++) {
-        (void)hm_module_hosts_see_committed(view, view->records.items[i]->key, see, context);
+        (void)hm_module_hosts_visit_committed(view, view->records.items[i]->key, see, context);
     }
 }
 

@@ -20,7 +20,7 @@ struct hm_module_listener {
 void hm_module_hosts_notify(void *listener, const struct hm_catalog_instance *instance);
 
 /* Implement hm_module_committed_host and hm_module_committed_hosts for a view. */
-bool hm_module_hosts_see_committed(const struct hm_view *view, struct hm_bytes key,
-                                   hm_module_host_visitor *see, void *context);
-void hm_module_hosts_see_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
-                                       void *context);
+bool hm_module_hosts_visit_committed(const struct hm_view *view, struct hm_bytes key,
+                                     hm_module_host_visitor *see, void *context);
+void hm_module_hosts_visit_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
+                                         void *context);

@@ -11,7 +11,7 @@ struct packer {
 };
 
 /* Returns the copy, or NULL when the packer only measures. */
-static void *pack(struct packer *packer, const void *from, size_t size, size_t alignment)
+static void *pack_bytes(struct packer *packer, const void *from, size_t size, size_t alignment)
 {
     size_t at = (packer->used + alignment - 1) / alignment * alignment;
     packer->used = at + size;
@@ -22,7 +22,7 @@ static void *pack(struct packer *packer, const void *from, size_t size, size_t a
 }
 
 #define PACK_LIST(packer, list, count) \
-    pack(packer, list, (count) * sizeof *(list), _Alignof(max_align_t))
+    pack_bytes(packer, list, (count) * sizeof *(list), _Alignof(max_align_t))
 
 static void pack_config(struct packer *packer, const struct hm_host_config *from,
                         struct hm_host_config *to)
@@ -37,7 +37,7 @@ static void pack_config(struct packer *packer, const struct hm_host_config *from
         struct hm_domain *vhosts = PACK_LIST(packer, service->vhosts, service->vhosts_count);
         for (uint32_t j = 0; j < service->vhosts_count; j++) {
             const struct hm_bytes *name = &service->vhosts[j].name;
-            const uint8_t *text = pack(packer, name->data, name->size, 1);
+            const uint8_t *text = pack_bytes(packer, name->data, name->size, 1);
             if (vhosts) {
                 vhosts[j].name.data = text;
             }

@@ -30,7 +30,7 @@ static int compare_services(const void *a, const void *b)
     return order ? order : (left > right) - (left < right);
 }
 
-static struct sorted sort(const struct hm_host_config *config)
+static struct sorted sort_services(const struct hm_host_config *config)
 {
     struct sorted sorted = {.count = config ? config->services_count : 0};
     sorted.items = hm_alloc(sorted.count + 1, sizeof *sorted.items);
@@ -87,7 +87,7 @@ static void collect_vhosts(struct vhosts *vhosts, const struct sorted *services,
     }
 }
 
-static void tell_vhosts(struct vhosts *vhosts, hm_change_function *changed, void *context)
+static void report_vhosts(struct vhosts *vhosts, hm_change_function *changed, void *context)
 {
     hm_bytes_sort(vhosts->items, vhosts->count);
     for (size_t i = 0; i < vhosts->count; i++) {
@@ -99,8 +99,8 @@ static void tell_vhosts(struct vhosts *vhosts, hm_change_function *changed, void
     hm_free(vhosts->items);
 }
 
-static void tell_services(const struct sorted *before, const struct sorted *after, bool all,
-                          hm_change_function *changed, void *context)
+static void report_services(const struct sorted *before, const struct sorted *after, bool all,
+                            hm_change_function *changed, void *context)
 {
     struct vhosts vhosts = {0};
     size_t b = 0;
@@ -126,10 +126,10 @@ static void tell_services(const struct sorted *before, const struct sorted *afte
         b += gone;
         a += come;
     }
-    tell_vhosts(&vhosts, changed, context);
+    report_vhosts(&vhosts, changed, context);
 }
 
-static void tell_host(const struct hm_name *name, hm_change_function *changed, void *context)
+static void report_host(const struct hm_name *name, hm_change_function *changed, void *context)
 {
     changed(context, &(struct hm_change_note){.kind = HM_CHANGE_HOST, .name = *name});
 }
@@ -141,16 +141,16 @@ void hm_config_changes_report(const struct hm_catalog_side *before,
     bool renamed = !hm_name_equal(&before->name, &after->name);
     bool moved = renamed || !hm_addr_equal(&before->addr, &after->addr) || !before->config ||
                  !after->config || !same_host(*before->config, *after->config);
-    struct sorted sorted_before = sort(before->config);
-    struct sorted sorted_after = sort(after->config);
-    tell_services(&sorted_before, &sorted_after, all || moved, changed, context);
+    struct sorted sorted_before = sort_services(before->config);
+    struct sorted sorted_after = sort_services(after->config);
+    report_services(&sorted_before, &sorted_after, all || moved, changed, context);
     hm_free(sorted_before.items);
     hm_free(sorted_after.items);
     if (before->config) {
-        tell_host(&before->name, changed, context);
+        report_host(&before->name, changed, context);
     }
     if (after->config && (!before->config || renamed)) {
-        tell_host(&after->name, changed, context);
+        report_host(&after->name, changed, context);
     }
 }
 
@@ -158,7 +158,7 @@ void hm_config_changes_report_services(const struct hm_host_config *config,
                                        hm_change_function *changed, void *context)
 {
     struct sorted none = {0};
-    struct sorted sorted = sort(config);
-    tell_services(&none, &sorted, true, changed, context);
+    struct sorted sorted = sort_services(config);
+    report_services(&none, &sorted, true, changed, context);
     hm_free(sorted.items);
 }

@@ -22,7 +22,7 @@ struct seen_services {
     size_t count;
 };
 
-static struct seen *see_service(struct seen_services *all, const struct hm_name *name)
+static struct seen *mark_service(struct seen_services *all, const struct hm_name *name)
 {
     uint64_t hash = hm_hash_name_nocase(name);
     uint32_t at =
@@ -61,7 +61,7 @@ void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
         HM_EACH(host->config->services, host->config->services_count, service) {
             struct hm_catalog_instance instance = hm_catalog_instance_of(host, service);
             enum hm_instance_state state = state_of(&instance);
-            struct seen *seen = see_service(&all, &service->name);
+            struct seen *seen = mark_service(&all, &service->name);
             seen->up |= state == HM_INSTANCE_HEALTHY || state == HM_INSTANCE_SUSPECT;
             out->instances[state]++;
         }

@@ -37,8 +37,8 @@ static int compare_hosts(const struct hm_catalog_host *a, const struct hm_catalo
     return order ? order : hm_id_compare(&a->id, &b->id);
 }
 
-static size_t place_in(const struct hm_offer *offer, const struct hm_catalog_host *host,
-                       bool *found)
+static size_t find_host_index(const struct hm_offer *offer, const struct hm_catalog_host *host,
+                              bool *found)
 {
     size_t place = HM_SEARCH(offer->count, at, compare_hosts(offer->hosts[at], host) < 0);
     *found = place < offer->count && compare_hosts(offer->hosts[place], host) == 0;
@@ -64,7 +64,7 @@ void hm_service_index_add(struct hm_offers *offers, const struct hm_name *servic
         offer = add_offer(offers, service);
     }
     bool found;
-    size_t at = place_in(offer, host, &found);
+    size_t at = find_host_index(offer, host, &found);
     if (!found) {
         HM_INSERT(offer->hosts, offer->count, at) = host;
     }
@@ -75,7 +75,7 @@ void hm_service_index_remove(struct hm_offers *offers, const struct hm_name *ser
 {
     struct hm_offer *offer = find_offer(offers, service);
     bool found = false;
-    size_t at = offer ? place_in(offer, host, &found) : 0;
+    size_t at = offer ? find_host_index(offer, host, &found) : 0;
     if (!found) {
         return; /* the host has two services with this name, and the first call removed the host */
     }

@@ -14,20 +14,20 @@
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/trusted_nodes.h"
 
-#define PULL_RETRY_MS 1000u
-#define PAGE_MS       60000u /* maximum time for a page that arrives slowly */
-#define PULL_AGAIN_MS 20u    /* retry delay; doubles after every second failed source */
-#define CONTROL_TRIES 2u     /* attempts before another consumer is queried */
-#define KEPT_TRIES    6u     /* attempts before resuming from the cached state */
+#define PULL_RETRY_MS      1000u
+#define PAGE_MS            60000u /* maximum time for a page that arrives slowly */
+#define PULL_AGAIN_MS      20u    /* retry delay; doubles after every second failed source */
+#define CONTROL_TRIES      2u     /* attempts before another consumer is queried */
+#define TRIES_BEFORE_CACHE 6u     /* attempts before resuming from the cached state */
 /* Denials before the records are dropped; a role may be granted soon. */
-#define DENIALS       3u
-#define LOOK_CALL     UINT64_MAX /* see look_for_control */
-#define ASKED_AT_ONCE 256u
-#define ASK_MORE_MS   20u
-#define ASK_AGAIN_MS  1000u
-#define ASK_ROUNDS    2u
-#define PAGE_BYTES    (256u << 10)
-#define PAGE_RECORDS  1024u
+#define DENIALS            3u
+#define LOOK_CALL          UINT64_MAX /* see look_for_control */
+#define REQUESTS_PER_BATCH 256u
+#define REQUEST_MORE_MS    20u
+#define REQUEST_AGAIN_MS   1000u
+#define REQUEST_ROUNDS     2u
+#define PAGE_BYTES         (256u << 10)
+#define PAGE_RECORDS       1024u
 /* Grace period for hosts that a restored backup lacks. Live hosts rejoin within seconds. */
 #define SPARED_MS 15000u
 /* Delay before unverified configs are dropped. Within this time a genuine config is committed
@@ -50,7 +50,7 @@ void hm_initial_sync_reload_catalog(struct hm_node *node)
 
 static void plan_drop(struct hm_node *node)
 {
-    struct hm_bootstrap *bootstrap = node->bootstrap;
+    struct hm_initial_sync *bootstrap = node->initial_sync;
     bool is_due = node->provenance.services == HM_STATE_FROM_PEER && node->catalog &&
                   bootstrap->done && bootstrap->retry_at == HM_NEVER &&
                   node->provenance.records != HM_STATE_FROM_PEER;
@@ -61,7 +61,7 @@ static void plan_drop(struct hm_node *node)
 static void drop_unproved_configs(struct hm_node *node)
 {
     node->provenance.services = HM_STATE_FROM_CONTROL;
-    node->bootstrap->drop_at = HM_NEVER;
+    node->initial_sync->drop_at = HM_NEVER;
     hm_catalog_drop(node->catalog, true);
     hm_initial_sync_reload_catalog(node);
 }
@@ -73,15 +73,15 @@ static void drop_unproved_configs(struct hm_node *node)
  * invalid events. */
 static bool needs_control(const struct hm_node *node)
 {
-    const struct hm_bootstrap *bootstrap = node->bootstrap;
-    return node->now < node->strict_until || hm_initial_sync_found_quorum(node) ||
+    const struct hm_initial_sync *bootstrap = node->initial_sync;
+    return node->now < node->strict_until || hm_initial_sync_has_reached_quorum(node) ||
            (!hm_trust_has_unverified_members(node) && bootstrap->tries <= CONTROL_TRIES);
 }
 
 static hm_ms look_deadline(const struct hm_node *node)
 {
     bool looks = node->consumes && !node->is_control;
-    return looks ? node->bootstrap->look_at : HM_NEVER;
+    return looks ? node->initial_sync->look_at : HM_NEVER;
 }
 
 /* Probes for a control node with a quorum, by requesting the page after the last record. A
@@ -99,7 +99,7 @@ static void look_for_control(struct hm_node *node, const struct hm_peer *control
  * control plane has them if all consumers are new. */
 static void choose_source(struct hm_node *node)
 {
-    struct hm_bootstrap *bootstrap = node->bootstrap;
+    struct hm_initial_sync *bootstrap = node->initial_sync;
     struct hm_peer peers[HM_PEERS_MAX];
     uint32_t tries = bootstrap->tries++;
     bool is_strict = needs_control(node);
@@ -113,10 +113,10 @@ static void choose_source(struct hm_node *node)
     }
 }
 
-static void pull(struct hm_node *node)
+static void pull_page(struct hm_node *node)
 {
-    struct hm_bootstrap *bootstrap = node->bootstrap;
-    bootstrap->asked_at = node->now;
+    struct hm_initial_sync *bootstrap = node->initial_sync;
+    bootstrap->requested_at = node->now;
     bootstrap->retry_at = node->now + PULL_RETRY_MS;
     if (hm_id_is_none(&bootstrap->source.id)) {
         return;
@@ -133,20 +133,20 @@ static void pull(struct hm_node *node)
 
 static void pull_next(struct hm_node *node)
 {
-    node->bootstrap->first_call = node->calls.last_id + 1;
-    pull(node);
+    node->initial_sync->first_call = node->calls.last_id + 1;
+    pull_page(node);
 }
 
 void hm_initial_sync_stream_moves(struct hm_node *node, const struct hm_addr *addr)
 {
-    struct hm_bootstrap *bootstrap = node->bootstrap;
-    if (bootstrap->retry_at != HM_NEVER && node->now < bootstrap->asked_at + PAGE_MS &&
+    struct hm_initial_sync *bootstrap = node->initial_sync;
+    if (bootstrap->retry_at != HM_NEVER && node->now < bootstrap->requested_at + PAGE_MS &&
         hm_addr_same_ip(&bootstrap->source.addr, addr)) {
         bootstrap->retry_at = hm_max(bootstrap->retry_at, node->now + PULL_RETRY_MS);
     }
 }
 
-static void ask_host(struct hm_node *node, const struct hm_member *member)
+static void request_host_config(struct hm_node *node, const struct hm_member *member)
 {
     const struct hm_catalog_host *known = hm_catalog_host(node->catalog, &member->id);
     struct hm_message message = HM_MSG(config_pull, .host = member->id);
@@ -159,43 +159,44 @@ static void ask_host(struct hm_node *node, const struct hm_member *member)
 /* Requests the latest config from each host, because that config may not be committed yet. A
  * host with nothing newer does not respond, which looks the same as a lost request, so every
  * host is queried twice. */
-static void ask_hosts(struct hm_node *node)
+static void request_host_configs(struct hm_node *node)
 {
-    struct hm_bootstrap *bootstrap = node->bootstrap;
+    struct hm_initial_sync *bootstrap = node->initial_sync;
     const struct hm_members *members = &node->view->members;
-    for (size_t asked = 0; bootstrap->ask_next < members->count && asked < ASKED_AT_ONCE;
-         bootstrap->ask_next++) {
-        const struct hm_member *member = members->items[bootstrap->ask_next];
+    for (size_t requested = 0;
+         bootstrap->next_to_request < members->count && requested < REQUESTS_PER_BATCH;
+         bootstrap->next_to_request++) {
+        const struct hm_member *member = members->items[bootstrap->next_to_request];
         if (hm_member_has_role(member, "host")) {
-            ask_host(node, member);
-            asked++;
+            request_host_config(node, member);
+            requested++;
         }
     }
-    if (bootstrap->ask_next < members->count) {
-        bootstrap->ask_at = node->now + ASK_MORE_MS;
+    if (bootstrap->next_to_request < members->count) {
+        bootstrap->request_at = node->now + REQUEST_MORE_MS;
         return;
     }
-    bootstrap->ask_next = 0;
-    bootstrap->ask_at = --bootstrap->ask_rounds ? node->now + ASK_AGAIN_MS : HM_NEVER;
+    bootstrap->next_to_request = 0;
+    bootstrap->request_at = --bootstrap->request_rounds ? node->now + REQUEST_AGAIN_MS : HM_NEVER;
 }
 
-static void begin_to_ask(struct hm_node *node)
+static void start_config_requests(struct hm_node *node)
 {
-    node->bootstrap->ask_next = 0;
-    node->bootstrap->ask_rounds = ASK_ROUNDS;
-    ask_hosts(node);
+    node->initial_sync->next_to_request = 0;
+    node->initial_sync->request_rounds = REQUEST_ROUNDS;
+    request_host_configs(node);
 }
 
 void hm_initial_sync_start(struct hm_node *node, bool behind)
 {
-    struct hm_bootstrap *bootstrap = node->bootstrap;
+    struct hm_initial_sync *bootstrap = node->initial_sync;
     bootstrap->behind = behind;
     bootstrap->drop_at = HM_NEVER;
     if (node->is_control) {
         /* A control node gets its records from the log. */
         bootstrap->done = true;
         bootstrap->retry_at = HM_NEVER;
-        begin_to_ask(node);
+        start_config_requests(node);
         return;
     }
     bootstrap->tries = bootstrap->denials = 0;
@@ -209,42 +210,42 @@ static void tick_bootstrap(struct hm_node *node)
 {
     if (node->now >= look_deadline(node)) {
         struct hm_peer control;
-        node->bootstrap->look_at = node->now + PULL_RETRY_MS;
+        node->initial_sync->look_at = node->now + PULL_RETRY_MS;
         if (hm_trust_pick_control(node, &control)) {
             look_for_control(node, &control);
         }
     }
-    if (node->now >= node->bootstrap->retry_at) {
+    if (node->now >= node->initial_sync->retry_at) {
         choose_source(node);
-        pull(node);
+        pull_page(node);
     }
-    if (node->now >= node->bootstrap->drop_at) {
+    if (node->now >= node->initial_sync->drop_at) {
         drop_unproved_configs(node);
-        begin_to_ask(node);
+        start_config_requests(node);
     }
-    if (node->now >= node->bootstrap->ask_at) {
-        ask_hosts(node);
+    if (node->now >= node->initial_sync->request_at) {
+        request_host_configs(node);
     }
 }
 
 static hm_ms bootstrap_deadline(const struct hm_node *node)
 {
-    const struct hm_bootstrap *bootstrap = node->bootstrap;
+    const struct hm_initial_sync *bootstrap = node->initial_sync;
     return hm_min(hm_min(look_deadline(node), bootstrap->drop_at),
-                  hm_min(bootstrap->retry_at, bootstrap->ask_at));
+                  hm_min(bootstrap->retry_at, bootstrap->request_at));
 }
 
 bool hm_initial_sync_knows_state(const struct hm_node *node)
 {
     return node->is_control
                ? node->caught_up || hm_generation_knows_log(node)
-               : node->consumes && (node->bootstrap->done || node->state_as_of_ms != 0);
+               : node->consumes && (node->initial_sync->done || node->state_as_of_ms != 0);
 }
 
 bool hm_initial_sync_is_proved(const struct hm_node *node)
 {
-    return node->is_control || (!hm_initial_sync_is_unverified(node) && node->bootstrap->done &&
-                                !node->bootstrap->loads);
+    return node->is_control || (!hm_initial_sync_is_unverified(node) && node->initial_sync->done &&
+                                !node->initial_sync->loads);
 }
 
 static bool follows_quorum(const struct hm_node *node)
@@ -256,11 +257,11 @@ static bool follows_quorum(const struct hm_node *node)
 void hm_initial_sync_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call)
 {
     if (follows_quorum(node) && !hm_permissions_has_rights(node, &from->id)) {
-        struct hm_place place =
-            hm_feed_place_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
+        struct hm_feed_position place =
+            hm_feed_position_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
         hm_io_queue_send(
             node, from,
-            &HM_MSG(records_page, .call = call, .status = HM_DENIED, .state_place = place));
+            &HM_MSG(records_page, .call = call, .status = HM_DENIED, .state_feed_position = place));
     }
 }
 
@@ -270,7 +271,7 @@ void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *requ
     const struct hm_records *records = &node->view->records;
     struct hm_message reply = HM_MSG(records_page);
     struct hm_records_page *page = &reply.records_page;
-    const struct hm_bootstrap *bootstrap = node->bootstrap;
+    const struct hm_initial_sync *bootstrap = node->initial_sync;
     /* A control node without a quorum may still serve its records, because the cluster will
      * continue from them. */
     bool ready =
@@ -284,7 +285,8 @@ void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *requ
     HM_LOCAL(hm_arena, arena);
     size_t bytes = 0;
     size_t at = hm_records_after(records, &query->after_scope, query->after_key);
-    page->state_place = hm_feed_place_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
+    page->state_feed_position =
+        hm_feed_position_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
     page->records = hm_arena_alloc(&arena, PAGE_RECORDS, sizeof *page->records);
     for (; at < records->count && page->records_count < PAGE_RECORDS && bytes < PAGE_BYTES; at++) {
         page->records[page->records_count++] = *records->items[at];
@@ -302,7 +304,7 @@ void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *requ
 static void swap_records(struct hm_node *node)
 {
     struct hm_view *view = &node->own_view;
-    struct hm_view *loaded = &node->bootstrap->loaded;
+    struct hm_view *loaded = &node->initial_sync->loaded;
     struct hm_view served = *view;
     view->records = loaded->records;
     view->state_position = loaded->state_position;
@@ -316,7 +318,7 @@ static void swap_records(struct hm_node *node)
  * are applied to the records that are being loaded. */
 enum hm_status hm_initial_sync_evolve(struct hm_node *node, const struct hm_event *event)
 {
-    bool loads = node->bootstrap->loads;
+    bool loads = node->initial_sync->loads;
     if (loads) {
         swap_records(node);
     }
@@ -327,27 +329,27 @@ enum hm_status hm_initial_sync_evolve(struct hm_node *node, const struct hm_even
     return status;
 }
 
-static void take_first_page(struct hm_node *node, const struct hm_records_page *page)
+static void handle_first_page(struct hm_node *node, const struct hm_records_page *page)
 {
-    struct hm_view *view = &node->bootstrap->loaded;
-    node->bootstrap->loads = true;
+    struct hm_view *view = &node->initial_sync->loaded;
+    node->initial_sync->loads = true;
     node->provenance.records = HM_STATE_FROM_CONTROL;
-    node->bootstrap->floor = (struct hm_place){0};
+    node->initial_sync->floor = (struct hm_feed_position){0};
     hm_records_fini(&view->records);
-    view->state_position = page->state_place.position;
-    view->state_epoch = page->state_place.epoch;
+    view->state_position = page->state_feed_position.position;
+    view->state_epoch = page->state_feed_position.epoch;
     for (uint32_t i = 0; i < page->scopes_count; i++) {
         hm_records_load_scope(&view->records, &page->scopes[i]);
     }
-    hm_feed_start(&node->feeds[HM_FEED_STATE], page->state_place);
+    hm_feed_start(&node->feeds[HM_FEED_STATE], page->state_feed_position);
     hm_feed_set_history(&node->feeds[HM_FEED_STATE], &node->own_view.history);
 }
 
-static void take_last_page(struct hm_node *node)
+static void handle_last_page(struct hm_node *node)
 {
     swap_records(node);
-    hm_view_fini(&node->bootstrap->loaded);
-    node->bootstrap->loads = false;
+    hm_view_fini(&node->initial_sync->loaded);
+    node->initial_sync->loads = false;
 }
 
 /* Returns true if a page of records is too old. That is the case if the page's feed position is:
@@ -358,31 +360,31 @@ static void take_last_page(struct hm_node *node)
  *   other forever.
  * - before the position of the cached state, while there is no quorum.
  * After invalid events, or with unverified records, this node's own position is meaningless. */
-static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
+static bool is_of_no_use(const struct hm_node *node, struct hm_feed_position place)
 {
-    const struct hm_bootstrap *bootstrap = node->bootstrap;
-    struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_STATE]);
+    const struct hm_initial_sync *bootstrap = node->initial_sync;
+    struct hm_feed_position ours = hm_feed_current_position(&node->feeds[HM_FEED_STATE]);
     bool first = bootstrap->after_scope.size == 0;
     bool is_left = bootstrap->done && place.epoch < node->view->epoch;
     if (first && node->now < node->strict_until) {
         return false;
     }
-    struct hm_place kept = {node->view->state_epoch, node->view->state_position};
-    if (!hm_initial_sync_found_quorum(node) && hm_feed_is_ahead(kept, place)) {
+    struct hm_feed_position kept = {node->view->state_epoch, node->view->state_position};
+    if (!hm_initial_sync_has_reached_quorum(node) && hm_feed_is_ahead(kept, place)) {
         return true;
     }
     if (first && node->provenance.records == HM_STATE_FROM_PEER &&
-        hm_initial_sync_found_quorum(node)) {
+        hm_initial_sync_has_reached_quorum(node)) {
         return hm_feed_is_ahead(bootstrap->floor, place);
     }
     return hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place) ||
-           (first && (is_left || (bootstrap->behind && !hm_initial_sync_found_quorum(node) &&
+           (first && (is_left || (bootstrap->behind && !hm_initial_sync_has_reached_quorum(node) &&
                                   !hm_feed_is_ahead(place, ours))));
 }
 
 static void end_bootstrap(struct hm_node *node)
 {
-    struct hm_bootstrap *bootstrap = node->bootstrap;
+    struct hm_initial_sync *bootstrap = node->initial_sync;
     bootstrap->retry_at = HM_NEVER;
     bootstrap->done = true;
     node->stale = false;
@@ -393,14 +395,14 @@ static void end_bootstrap(struct hm_node *node)
     hm_state_cache_end(node);
     hm_lite_hosts_reload(node);
     hm_initial_sync_reload_catalog(node);
-    begin_to_ask(node);
+    start_config_requests(node);
 }
 
 static void find_control(struct hm_node *node, const struct hm_records_page *page)
 {
-    struct hm_bootstrap *bootstrap = node->bootstrap;
+    struct hm_initial_sync *bootstrap = node->initial_sync;
     bootstrap->look_at = HM_NEVER;
-    bootstrap->floor = page->state_place;
+    bootstrap->floor = page->state_feed_position;
     if (node->provenance.records == HM_STATE_FROM_PEER ||
         (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
         hm_io_queue_log(node, HM_LOG_INFO, "control node reachable again",
@@ -413,36 +415,37 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
                              const struct hm_message *message)
 {
     const struct hm_records_page *page = &message->records_page;
-    struct hm_bootstrap *bootstrap = node->bootstrap;
-    bool is_borrowed = !hm_trust_is_control(node, &sender->key);
+    struct hm_initial_sync *bootstrap = node->initial_sync;
+    bool is_unverified = !hm_trust_is_control(node, &sender->key);
     bool is_answer = page->status == HM_OK || page->status == HM_DENIED;
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
     if (page->call == LOOK_CALL) {
-        if (!is_borrowed && is_answer && !hm_initial_sync_found_quorum(node) && !node->is_control) {
+        if (!is_unverified && is_answer && !hm_initial_sync_has_reached_quorum(node) &&
+            !node->is_control) {
             find_control(node, page);
         }
         return;
     }
     bool is_awaited = bootstrap->retry_at != HM_NEVER &&
                       (page->call == bootstrap->call || (is_late && is_answer));
-    bool is_acceptable = !node->is_control && !(is_borrowed && needs_control(node));
+    bool is_acceptable = !node->is_control && !(is_unverified && needs_control(node));
     if (!is_awaited || !is_acceptable) {
         return;
     }
     if (page->status == HM_DENIED) {
-        if (!is_borrowed && ++bootstrap->denials >= DENIALS) {
+        if (!is_unverified && ++bootstrap->denials >= DENIALS) {
             hm_state_cache_drop(node);
         }
         return;
     }
     /* A control node without a quorum may lag far behind, so try the consumers first. */
-    bool is_early = needs_control(node) && !hm_initial_sync_found_quorum(node) &&
+    bool is_early = needs_control(node) && !hm_initial_sync_has_reached_quorum(node) &&
                     node->now >= node->strict_until;
-    struct hm_place kept = {node->view->state_epoch, node->view->state_position};
+    struct hm_feed_position kept = {node->view->state_epoch, node->view->state_position};
     bool may_resume_from_cache = !needs_control(node) && node->state_as_of_ms &&
-                                 !bootstrap->loads && bootstrap->tries > KEPT_TRIES;
+                                 !bootstrap->loads && bootstrap->tries > TRIES_BEFORE_CACHE;
     if (page->status == HM_OK && may_resume_from_cache &&
-        hm_feed_is_ahead(kept, page->state_place)) {
+        hm_feed_is_ahead(kept, page->state_feed_position)) {
         /* No source is as recent as the cached state, so this node resumes from the cached
          * state. */
         hm_feed_start(&node->feeds[HM_FEED_STATE], kept);
@@ -450,23 +453,23 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
         end_bootstrap(node);
         return;
     }
-    if (page->status != HM_OK || is_early || is_of_no_use(node, page->state_place)) {
+    if (page->status != HM_OK || is_early || is_of_no_use(node, page->state_feed_position)) {
         /* The source has no records yet, or its records are too old. Try another source soon. */
         uint32_t doubled = bootstrap->tries / 2;
         bootstrap->retry_at = node->now + (PULL_AGAIN_MS << (doubled < 5 ? doubled : 5));
         return;
     }
     if (bootstrap->after_scope.size == 0) {
-        take_first_page(node, page);
+        handle_first_page(node, page);
     }
-    if (is_borrowed) {
+    if (is_unverified) {
         node->provenance.records = node->provenance.services = HM_STATE_FROM_PEER;
     }
     for (uint32_t i = 0; i < page->records_count; i++) {
         hm_records_load(&bootstrap->loaded.records, &page->records[i]);
     }
     struct hm_records *loaded = &bootstrap->loaded.records;
-    if (is_borrowed &&
+    if (is_unverified &&
         (loaded->bytes > HM_WIRE_STORED_BYTES_MAX || loaded->count > HM_RECORDS_MAX)) {
         /* No cluster can have this much data. Start again with the next source. */
         hm_records_fini(loaded);
@@ -488,28 +491,29 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
         hm_catalog_spare(node->catalog, node->now + SPARED_MS);
         bootstrap->keeps_until = node->now + DROP_RECOVERED_MS;
     }
-    take_last_page(node);
+    handle_last_page(node);
     end_bootstrap(node);
 }
 
 static void init_bootstrap(struct hm_node *node)
 {
-    node->bootstrap->retry_at = node->bootstrap->ask_at = node->bootstrap->drop_at = HM_NEVER;
+    node->initial_sync->retry_at = node->initial_sync->request_at = node->initial_sync->drop_at =
+        HM_NEVER;
 }
 
 static void free_bootstrap(struct hm_node *node)
 {
-    hm_buf_fini(&node->bootstrap->after_key);
-    hm_view_fini(&node->bootstrap->loaded);
+    hm_buf_fini(&node->initial_sync->after_key);
+    hm_view_fini(&node->initial_sync->loaded);
 }
 
 void hm_initial_sync_skip(struct hm_node *node)
 {
-    node->bootstrap->done = true;
+    node->initial_sync->done = true;
 }
 
-const struct hm_subsystem hm_part_bootstrap = {
-    .size = sizeof(struct hm_bootstrap),
+const struct hm_subsystem hm_subsystem_initial_sync = {
+    .size = sizeof(struct hm_initial_sync),
     .init = init_bootstrap,
     .phases = HM_IN(MEMBER),
     .tick = tick_bootstrap,

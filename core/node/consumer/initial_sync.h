@@ -35,8 +35,8 @@ void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *requ
 void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
 /* Handles a push or a reconciliation message. */
-void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_message *message);
+void hm_pushed_services_on_message(struct hm_node *node, const struct hm_sender *sender,
+                                   const struct hm_message *message);
 /* Handles a hint that a member is suspect, or no longer suspect. The hint comes from another
  * node or from this node's SWIM engine. */
 void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_sender *sender,
@@ -52,7 +52,7 @@ bool hm_initial_sync_is_running(const struct hm_node *node);
 /* Returns true if some, but not all, pages of the records are loaded. */
 bool hm_initial_sync_is_loading(const struct hm_node *node);
 /* Returns true if a control node with a quorum has responded since this node started. */
-bool hm_initial_sync_found_quorum(const struct hm_node *node);
+bool hm_initial_sync_has_reached_quorum(const struct hm_node *node);
 
 /* Marks the initial sync as done on a node that is not a consumer. */
 void hm_initial_sync_skip(struct hm_node *node);

@@ -1,15 +1,15 @@
-/* The private state of the subsystem `bootstrap`. */
+/* The private state of the subsystem `initial_sync`. */
 #pragma once
 
 #include "core/node/consumer/initial_sync.h"
 
 /* The initial sync of a consumer, which the code calls its bootstrap. The consumer loads the
  * records page by page, and then requests the latest config from every host. */
-struct hm_bootstrap {
+struct hm_initial_sync {
     bool done;
     /* The feed position of the first control node with a quorum that responded. Reset to zero
      * when the next first page is accepted. */
-    struct hm_place floor;
+    struct hm_feed_position floor;
     hm_ms look_at;     /* when to query for such a node next; HM_NEVER: one has responded */
     hm_ms drop_at;     /* when unverified host configs are dropped from the catalog */
     hm_ms keeps_until; /* after a recovery, nothing is dropped before this time */
@@ -24,11 +24,11 @@ struct hm_bootstrap {
     /* First call for this page; the first response from any source is used. */
     uint64_t first_call;
     uint64_t call; /* the last call */
-    hm_ms asked_at;
+    hm_ms requested_at;
     hm_ms retry_at;
     struct hm_name after_scope;
     struct hm_buf after_key;
-    uint32_t ask_rounds; /* remaining rounds of config requests to all hosts */
-    size_t ask_next;     /* index of the next member to query */
-    hm_ms ask_at;        /* when to send more requests; HM_NEVER: all hosts were queried */
+    uint32_t request_rounds; /* remaining rounds of config requests to all hosts */
+    size_t next_to_request;  /* index of the next member to query */
+    hm_ms request_at;        /* when to send more requests; HM_NEVER: all hosts were queried */
 };

@@ -4,20 +4,20 @@
 
 bool hm_initial_sync_is_done(const struct hm_node *node)
 {
-    return node->bootstrap->done;
+    return node->initial_sync->done;
 }
 
 bool hm_initial_sync_is_running(const struct hm_node *node)
 {
-    return node->bootstrap->retry_at != HM_NEVER;
+    return node->initial_sync->retry_at != HM_NEVER;
 }
 
 bool hm_initial_sync_is_loading(const struct hm_node *node)
 {
-    return node->bootstrap->loads;
+    return node->initial_sync->loads;
 }
 
-bool hm_initial_sync_found_quorum(const struct hm_node *node)
+bool hm_initial_sync_has_reached_quorum(const struct hm_node *node)
 {
-    return node->bootstrap->look_at == HM_NEVER;
+    return node->initial_sync->look_at == HM_NEVER;
 }

@@ -24,7 +24,7 @@ void hm_lite_hosts_refresh_keepers(struct hm_node *node)
     if (count == 0) {
         count = hm_peers_with_role(node, "control", peers, members->count);
     }
-    hm_lite_leases_set_candidates(&node->keeper, node->now, peers, count);
+    hm_lite_leases_set_candidates(&node->lite_leases, node->now, peers, count);
 }
 
 /* Reads the suspects from SWIM before each use, because SWIM sends no notice when a member
@@ -33,7 +33,7 @@ static void refresh_doubts(struct hm_node *node)
 {
     struct hm_id unwell[4 * HM_RINGS_MAX];
     size_t count = hm_swim_unwell(&node->swim, unwell, HM_COUNT(unwell));
-    hm_lite_leases_set_doubts(&node->keeper, unwell, count);
+    hm_lite_leases_set_doubts(&node->lite_leases, unwell, count);
 }
 
 void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *request)
@@ -53,21 +53,21 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
                                  .reason = hm_bytes_of_text("this node is not a cluster member")));
     } else {
         refresh_doubts(node);
-        (void)hm_lite_leases_input(&node->keeper, node->now, &from, request->message,
-                                   request->sender->letter);
+        (void)hm_lite_leases_input(&node->lite_leases, node->now, &from, request->message,
+                                   request->sender->endorsement);
     }
 }
 
 /* ---- log events ---- */
 
-static void recorded(struct hm_node *node, const struct hm_lite *lite)
+static void is_recorded(struct hm_node *node, const struct hm_lite *lite)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_host_state state = {0};
     if (hm_view_host(node->view, &lite->id, &arena, &state)) {
         struct hm_braked braked;
-        hm_lite_leases_recorded(&node->keeper, node->now, lite, &state.version);
-        hm_lite_leases_braked(&node->keeper, &lite->id,
+        hm_lite_leases_recorded(&node->lite_leases, node->now, lite, &state.version);
+        hm_lite_leases_braked(&node->lite_leases, &lite->id,
                               hm_view_braked(node->view, &lite->id, &braked));
     }
 }
@@ -77,7 +77,7 @@ static void forget_lite_host(struct hm_node *node, const struct hm_id *id, bool 
     if (node->catalog) {
         hm_catalog_disown(node->catalog, id);
     }
-    hm_lite_leases_gone(&node->keeper, node->now, id, withdrew);
+    hm_lite_leases_gone(&node->lite_leases, node->now, id, withdrew);
 }
 
 void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
@@ -89,7 +89,7 @@ void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
         if (node->catalog) {
             hm_catalog_refresh_lite(node->catalog, &lite->name);
         }
-        recorded(node, lite);
+        is_recorded(node, lite);
         hm_reconcile_drop_other_boots(&node->reconcile, &body->lite_kept.state);
         hm_reconcile_admit(&node->reconcile, node->now, &lite->id);
     } else {
@@ -116,22 +116,22 @@ static bool has_ended(const struct hm_node *node, const struct hm_lite_leases_en
 void hm_lite_hosts_reload(struct hm_node *node)
 {
     struct hm_name name = {0};
-    for (size_t i = node->keeper.count; i > 0; i--) {
-        const struct hm_lite_leases_entry *entry = &node->keeper.entries[i - 1];
+    for (size_t i = node->lite_leases.count; i > 0; i--) {
+        const struct hm_lite_leases_entry *entry = &node->lite_leases.entries[i - 1];
         struct hm_id id = entry->id;
         if (entry->recorded && has_ended(node, entry)) {
             forget_lite_host(node, &id, false);
         }
     }
     for (struct hm_lite lite; hm_view_next_lite(node->view, &name, &lite);) {
-        recorded(node, &lite);
+        is_recorded(node, &lite);
     }
 }
 
 /* ---- effects of the lease engine ---- */
 
 /* Takes over the lease of a lite client whose keeper is gone, with the client's newest config. */
-static void adopt(struct hm_node *node, const struct hm_id *id)
+static void adopt_lease(struct hm_node *node, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, newest);
@@ -144,7 +144,7 @@ static void adopt(struct hm_node *node, const struct hm_id *id)
             state.config = hm_buf_view(&newest);
             state.version = host->version;
         }
-        hm_lite_leases_adopt(&node->keeper, node->now, &state,
+        hm_lite_leases_adopt(&node->lite_leases, node->now, &state,
                              node->provenance.records == HM_STATE_FROM_PEER ? NULL : &committed);
     }
 }
@@ -171,16 +171,16 @@ static void carry_out(struct hm_node *node, struct hm_bytes bytes)
     }
 }
 
-static void pump_keeper(struct hm_node *node)
+static void pump_leases(struct hm_node *node)
 {
     struct hm_effect effect;
-    hm_lite_leases_set_cluster(&node->keeper, node->cluster);
-    while (hm_io_queue_send_effects(node, &node->keeper.outbox, &effect)) {
+    hm_lite_leases_set_cluster(&node->lite_leases, node->cluster);
+    while (hm_io_queue_send_effects(node, &node->lite_leases.outbox, &effect)) {
         struct hm_id id = effect.peer.id;
         if (effect.kind == HM_EFFECT_APPLY) {
             carry_out(node, effect.message);
         } else if (effect.notice == HM_LITE_LEASES_ADOPT) {
-            adopt(node, &id);
+            adopt_lease(node, &id);
         } else {
             log_expired(node, &id);
         }
@@ -203,7 +203,7 @@ void hm_lite_hosts_submitted(struct hm_node *node, const struct hm_call *call,
         const struct hm_id *id = keep ? &request.request_keep.lite.id : &request.request_lapse.id;
         const struct hm_version *version =
             keep ? &request.request_keep.state.version : &request.request_lapse.version;
-        hm_lite_leases_submitted(&node->keeper, node->now, id, version,
+        hm_lite_leases_submitted(&node->lite_leases, node->now, id, version,
                                  (enum hm_status)answer->status, answer->reason);
     }
 }
@@ -216,31 +216,31 @@ static struct hm_version version_of(void *context, const struct hm_id *id)
     return found ? host.version : (struct hm_version){0};
 }
 
-static void start_keeper(struct hm_node *node)
+static void start_leases(struct hm_node *node)
 {
-    hm_lite_leases_init(&node->keeper, &node->id, node->config.secret, version_of, node);
+    hm_lite_leases_init(&node->lite_leases, &node->id, node->config.secret, version_of, node);
 }
 
-static void tick_keeper(struct hm_node *node)
+static void tick_leases(struct hm_node *node)
 {
-    hm_lite_leases_tick(&node->keeper, node->now);
+    hm_lite_leases_tick(&node->lite_leases, node->now);
 }
 
-static hm_ms keeper_deadline(const struct hm_node *node)
+static hm_ms leases_deadline(const struct hm_node *node)
 {
-    return hm_lite_leases_deadline(&node->keeper);
+    return hm_lite_leases_deadline(&node->lite_leases);
 }
 
-static void free_keeper(struct hm_node *node)
+static void free_leases(struct hm_node *node)
 {
-    hm_lite_leases_fini(&node->keeper);
+    hm_lite_leases_fini(&node->lite_leases);
 }
 
-const struct hm_subsystem hm_part_keeper = {
-    .start = start_keeper,
+const struct hm_subsystem hm_subsystem_lite_hosts = {
+    .start = start_leases,
     .phases = HM_IN_CLUSTER,
-    .tick = tick_keeper,
-    .deadline = keeper_deadline,
-    .pump = pump_keeper,
-    .fini = free_keeper,
+    .tick = tick_leases,
+    .deadline = leases_deadline,
+    .pump = pump_leases,
+    .fini = free_leases,
 };

@@ -10,8 +10,8 @@
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 
-void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_sender *sender,
-                                  const struct hm_message *message)
+void hm_pushed_services_on_message(struct hm_node *node, const struct hm_sender *sender,
+                                   const struct hm_message *message)
 {
     if (hm_policy_of(message->kind)->quotas & HM_QUOTA_REPLIES &&
         hm_outbox_is_crowded(&node->reconcile.outbox)) {
@@ -57,7 +57,7 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
 
 /* A member signs its own configs. The config of a lite client is built by its keeper, which can
  * be any consumer, and the client's next keepalive replaces a forged config. */
-static enum hm_status take_push(void *context, const struct hm_host_state *pushed)
+static enum hm_status handle_push(void *context, const struct hm_host_state *pushed)
 {
     struct hm_node *node = context;
     const struct hm_member *member = hm_members_find(&node->view->members, &pushed->host);
@@ -74,7 +74,7 @@ static enum hm_status take_push(void *context, const struct hm_host_state *pushe
     status = status == HM_OK ? hm_catalog_push(node->catalog, &state) : status;
     node->dropped += status == HM_BAD_BYTES;
     if (status == HM_OK) {
-        hm_lite_leases_pushed(&node->keeper, node->now, &state);
+        hm_lite_leases_pushed(&node->lite_leases, node->now, &state);
     }
     return status;
 }
@@ -94,9 +94,9 @@ static void write_config(void *context, const struct hm_id *id, struct hm_buf *o
     hm_catalog_write_config(((struct hm_node *)context)->catalog, id, out);
 }
 
-static const struct hm_reconcile_part *parts(void *context)
+static const struct hm_reconcile_bucket *get_buckets(void *context)
 {
-    return hm_catalog_parts(((struct hm_node *)context)->catalog);
+    return hm_catalog_buckets(((struct hm_node *)context)->catalog);
 }
 
 /* Reconciliation operates on the catalog's hosts. A node without a catalog receives nothing to
@@ -105,11 +105,11 @@ static void start_reconcile(struct hm_node *node)
 {
     hm_reconcile_init(&node->reconcile,
                       &(struct hm_reconcile_hosts){.context = node,
-                                                   .take = take_push,
+                                                   .deliver = handle_push,
                                                    .find = find_version,
                                                    .next = next_shared,
                                                    .config = write_config,
-                                                   .parts = parts},
+                                                   .parts = get_buckets},
                       hm_random_u64(&node->random));
 }
 
@@ -128,7 +128,7 @@ static void free_reconcile(struct hm_node *node)
     hm_reconcile_fini(&node->reconcile);
 }
 
-const struct hm_subsystem hm_part_reconcile = {
+const struct hm_subsystem hm_subsystem_reconcile = {
     .start = start_reconcile,
     .phases = HM_IN_CLUSTER,
     .tick = tick_reconcile,

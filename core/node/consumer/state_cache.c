@@ -24,15 +24,15 @@
 
 #define REMOVE_AGAIN_MS 5000u /* delay before a failed removal of the file is retried */
 
-struct hm_kept_state {
+struct hm_state_cache {
     /* A role of this node uses the cache. Always false on a control node, which has a log
      * instead. */
     bool is_wanted;
-    bool is_dropped;      /* the roles have stopped serving, and the file's removal was requested */
-    struct hm_place last; /* position of the last copy in feed `state` */
-    uint64_t members;     /* its position in feed `members` */
-    hm_ms write_at;       /* earliest time to write the next change */
-    hm_ms renew_at;       /* when to rewrite the file even without a change */
+    bool is_dropped; /* the roles have stopped serving, and the file's removal was requested */
+    struct hm_feed_position last; /* position of the last copy in feed `state` */
+    uint64_t members;             /* its position in feed `members` */
+    hm_ms write_at;               /* earliest time to write the next change */
+    hm_ms renew_at;               /* when to rewrite the file even without a change */
 };
 
 /* ---- writing ---- */
@@ -45,7 +45,7 @@ static uint64_t wall_ms(const struct hm_node *node)
 /* Returns true if the node has the complete, verified and current cluster state. */
 static bool is_current(const struct hm_node *node)
 {
-    return node->kept_state->is_wanted && node->phase == HM_PHASE_MEMBER &&
+    return node->state_cache->is_wanted && node->phase == HM_PHASE_MEMBER &&
            hm_initial_sync_is_done(node) && !hm_initial_sync_is_running(node) && !node->stale &&
            !hm_initial_sync_is_unverified(node);
 }
@@ -53,7 +53,7 @@ static bool is_current(const struct hm_node *node)
 /* Returns true if the state has changed since the last write, or if that write failed. */
 static bool has_changed(const struct hm_node *node)
 {
-    const struct hm_kept_state *kept = node->kept_state;
+    const struct hm_state_cache *kept = node->state_cache;
     return hm_data_copy_has_failed(node) || kept->last.epoch != node->view->state_epoch ||
            kept->last.position != node->view->state_position ||
            kept->members != node->view->members_position;
@@ -61,7 +61,7 @@ static bool has_changed(const struct hm_node *node)
 
 static void write_copy(struct hm_node *node)
 {
-    struct hm_kept_state *kept = node->kept_state;
+    struct hm_state_cache *kept = node->state_cache;
     HM_LOCAL(hm_arena, arena);
     struct hm_buf content = {0};
     struct hm_message message = HM_MSG(state_snapshot);
@@ -70,8 +70,8 @@ static void write_copy(struct hm_node *node)
     hm_data_put_checked(&content, &message);
     hm_ms wait = content.size * 1000 / BYTES_PER_S;
     kept->write_at = node->now + hm_max(wait, WAIT_LEAST_MS);
-    if (hm_data_keep_copy(node, HM_NODE_STATE_FILE, &content)) {
-        kept->last = (struct hm_place){node->view->state_epoch, node->view->state_position};
+    if (hm_data_save_copy(node, HM_NODE_STATE_FILE, &content)) {
+        kept->last = (struct hm_feed_position){node->view->state_epoch, node->view->state_position};
         kept->members = node->view->members_position;
         kept->renew_at = node->now + RENEW_MS;
     }
@@ -86,13 +86,13 @@ void hm_state_cache_write(struct hm_node *node)
 
 static hm_ms copy_deadline(const struct hm_node *node)
 {
-    const struct hm_kept_state *kept = node->kept_state;
+    const struct hm_state_cache *kept = node->state_cache;
     return !is_current(node) ? HM_NEVER : has_changed(node) ? kept->write_at : kept->renew_at;
 }
 
 static void tick_copy(struct hm_node *node)
 {
-    struct hm_kept_state *kept = node->kept_state;
+    struct hm_state_cache *kept = node->state_cache;
     if (node->now < copy_deadline(node)) {
         return;
     }
@@ -106,7 +106,7 @@ static void tick_copy(struct hm_node *node)
 /* ---- startup ---- */
 
 /* Loads the cached state. Returns NULL on success, or the reason why the file was ignored. */
-static const char *take_copy(struct hm_node *node, struct hm_bytes content)
+static const char *load_copy(struct hm_node *node, struct hm_bytes content)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -139,13 +139,13 @@ static bool is_wanted(const struct hm_node *node)
 
 void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files, size_t count)
 {
-    node->kept_state->is_wanted = is_wanted(node);
-    hm_node_set_busy(node, HM_ROW_kept_state, is_wanted(node));
+    node->state_cache->is_wanted = is_wanted(node);
+    hm_node_set_busy(node, HM_ROW_state_cache, is_wanted(node));
     for (size_t i = 0; i < count && is_wanted(node); i++) {
         if (strcmp(files[i].name, HM_NODE_STATE_FILE) != 0) {
             continue;
         }
-        const char *why = take_copy(node, files[i].content);
+        const char *why = load_copy(node, files[i].content);
         if (why) {
             hm_io_queue_log(node, HM_LOG_WARN, "cached state ignored",
                             "reason=\"%s\" next=\"waiting for the cluster\"", why);
@@ -153,7 +153,7 @@ void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files,
     }
 }
 
-static void tell_roles(struct hm_node *node, enum hm_change_kind kind)
+static void notify_roles(struct hm_node *node, enum hm_change_kind kind)
 {
     HM_EACH(node->modules, node->config.module_count, ctx) {
         if (ctx->module->feeds & HM_FEEDS_CACHED && ctx->module->change) {
@@ -169,7 +169,7 @@ void hm_state_cache_report(struct hm_node *node)
     }
     hm_io_queue_log(node, HM_LOG_INFO, "serving cached state", "as_of=%s records=%zu",
                     HM_TIME_TEXT(node->state_as_of_ms), node->view->records.count);
-    tell_roles(node, HM_CHANGE_ALL);
+    notify_roles(node, HM_CHANGE_ALL);
 }
 
 bool hm_state_cache_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size)
@@ -186,9 +186,9 @@ bool hm_state_cache_text(const struct hm_node *node, struct hm_bytes why, char *
 
 void hm_state_cache_end(struct hm_node *node)
 {
-    if (node->kept_state->is_dropped) {
-        node->kept_state->is_dropped = false;
-        node->kept_state->renew_at = node->now;
+    if (node->state_cache->is_dropped) {
+        node->state_cache->is_dropped = false;
+        node->state_cache->renew_at = node->now;
     }
     if (node->state_as_of_ms) {
         node->state_as_of_ms = 0;
@@ -204,14 +204,14 @@ void hm_state_cache_drop(struct hm_node *node)
     if (!is_member_without_feeds || !serves || hm_data_copy_is_in_flight(node)) {
         return;
     }
-    struct hm_kept_state *kept = node->kept_state;
+    struct hm_state_cache *kept = node->state_cache;
     if (!kept->is_dropped) {
-        tell_roles(node, HM_CHANGE_INVALIDATED);
+        notify_roles(node, HM_CHANGE_INVALIDATED);
     }
     if (!kept->is_dropped || (hm_data_copy_has_failed(node) && node->now >= kept->write_at)) {
         kept->is_dropped = true;
         kept->write_at = node->now + REMOVE_AGAIN_MS;
-        (void)hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
+        (void)hm_data_save_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
     } else if (!hm_data_copy_has_failed(node)) {
         /* Otherwise the restart would load the file again. */
         hm_io_queue_log(node, HM_LOG_WARN, "access to records withdrawn",
@@ -222,11 +222,11 @@ void hm_state_cache_drop(struct hm_node *node)
 
 bool hm_state_cache_is_dropped(const struct hm_node *node)
 {
-    return node->kept_state->is_dropped;
+    return node->state_cache->is_dropped;
 }
 
-const struct hm_subsystem hm_part_kept_state = {
-    .size = sizeof(struct hm_kept_state),
+const struct hm_subsystem hm_subsystem_state_cache = {
+    .size = sizeof(struct hm_state_cache),
     .phases = HM_IN(MEMBER),
     .tick = tick_copy,
     .deadline = copy_deadline,

@@ -1,4 +1,4 @@
-/* Cluster bootstrap ("founding"): control nodes that are not in a cluster agree on the node that
+/* Cluster bootstrap: control nodes that are not in a cluster agree on the node that
  * creates the cluster.
  *
  * Each node promises one candidate that it may bootstrap, and persists the promise before
@@ -21,9 +21,9 @@
 
 #include <string.h>
 
-#define OLDER_JOIN_MS 30000u
-#define TELL_EVERY_MS 2500u
-#define SIGHT_MS      8000u /* a node that sends nothing for this long is considered offline */
+#define OLDER_JOIN_MS        30000u
+#define ANNOUNCE_INTERVAL_MS 2500u
+#define SIGHT_MS             8000u /* a node that sends nothing for this long is considered offline */
 
 /* ---- the electorate ---- */
 
@@ -43,39 +43,40 @@ bool hm_cluster_bootstrap_is_own_addr(const struct hm_node *node, const struct h
 
 static bool is_in_sight(const struct hm_node *node, const struct hm_applicant *applicant)
 {
-    return node->now < applicant->heard_at + SIGHT_MS;
+    return node->now < applicant->last_seen_at + SIGHT_MS;
 }
 
 const struct hm_applicant *hm_cluster_bootstrap_applicant(const struct hm_node *node,
                                                           const struct hm_id *id)
 {
-    const struct hm_foundation *foundation = node->foundation;
-    const struct hm_applicant *applicant = HM_FIND(
-        foundation->applicants, foundation->applicant_count, one, hm_id_equal(&one->peer.id, id));
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    const struct hm_applicant *applicant =
+        HM_FIND(cluster_bootstrap->applicants, cluster_bootstrap->applicant_count, one,
+                hm_id_equal(&one->peer.id, id));
     return applicant && is_in_sight(node, applicant) ? applicant : NULL;
 }
 
 static bool has_promised(const struct hm_node *node, const struct hm_applicant *applicant)
 {
     return hm_id_equal(&applicant->promise.node, &node->id) &&
-           applicant->promise.round == node->foundation->round;
+           applicant->promise.round == node->cluster_bootstrap->round;
 }
 
 /* Updates the seats when the addresses under `join` change, because the names are resolved
  * repeatedly. Retains the state of each address that is still listed. */
 static void renew_seats(struct hm_node *node)
 {
-    struct hm_foundation *foundation = node->foundation;
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     struct hm_seat old[HM_NODE_JOIN_MAX];
-    memcpy(old, foundation->seats, sizeof old);
+    memcpy(old, cluster_bootstrap->seats, sizeof old);
     for (size_t i = 0; i < HM_NODE_JOIN_MAX; i++) {
-        struct hm_seat *seat = &foundation->seats[i];
+        struct hm_seat *seat = &cluster_bootstrap->seats[i];
         struct hm_addr addr =
             i < node->config.join_count ? node->config.join[i] : (struct hm_addr){0};
         if (hm_addr_equal(&seat->addr, &addr)) {
             continue;
         }
-        *seat = (struct hm_seat){.addr = addr, .call = ++foundation->last_call};
+        *seat = (struct hm_seat){.addr = addr, .call = ++cluster_bootstrap->last_call};
         for (size_t j = 0; j < HM_NODE_JOIN_MAX && !hm_addr_is_none(&addr); j++) {
             if (hm_addr_equal(&old[j].addr, &addr)) {
                 *seat = old[j];
@@ -91,7 +92,7 @@ static size_t count_silent(const struct hm_node *node, size_t first)
     size_t all[2] = {0, 0};
     size_t silent[2] = {0, 0};
     for (size_t i = first; i < node->config.join_count; i++) {
-        const struct hm_seat *seat = &node->foundation->seats[i];
+        const struct hm_seat *seat = &node->cluster_bootstrap->seats[i];
         if (node->config.join_entry[i] == node->config.join_entry[first]) {
             size_t family = seat->addr.family == 6;
             all[family]++;
@@ -116,7 +117,7 @@ static bool is_first_of_entry(const struct hm_node *node, size_t seat)
 
 static bool is_first_of_node(const struct hm_node *node, size_t seat)
 {
-    const struct hm_seat *seats = node->foundation->seats;
+    const struct hm_seat *seats = node->cluster_bootstrap->seats;
     size_t i = 0;
     while (!hm_id_equal(&seats[i].id, &seats[seat].id)) {
         i++;
@@ -126,14 +127,14 @@ static bool is_first_of_node(const struct hm_node *node, size_t seat)
 
 struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node)
 {
-    const struct hm_foundation *foundation = node->foundation;
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     struct hm_electorate all = {
         .total = 1 + node->config.join_missing,
         .there = 1,
-        .promised = hm_id_equal(&foundation->promise.node, &node->id),
+        .promised = hm_id_equal(&cluster_bootstrap->promise.node, &node->id),
     };
     for (size_t i = 0; i < node->config.join_count; i++) {
-        const struct hm_seat *seat = &foundation->seats[i];
+        const struct hm_seat *seat = &cluster_bootstrap->seats[i];
         all.total += is_first_of_entry(node, i) ? count_silent(node, i) : 0;
         if (!hm_id_is_none(&seat->id) && seat->control && is_first_of_node(node, i)) {
             const struct hm_applicant *applicant = hm_cluster_bootstrap_applicant(node, &seat->id);
@@ -154,33 +155,35 @@ static bool is_majority(size_t count, const struct hm_electorate *all)
 
 static void keep_promise(struct hm_node *node)
 {
-    const struct hm_foundation *foundation = node->foundation;
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     HM_LOCAL(hm_buf, bytes);
-    hm_message_encode(&bytes, &HM_MSG(founding_promise, .own = node->id, .round = foundation->round,
-                                      .promise = foundation->promise));
-    hm_data_keep_file(node, HM_NODE_PROMISE_FILE, hm_buf_view(&bytes));
+    hm_message_encode(&bytes,
+                      &HM_MSG(bootstrap_promise, .own = node->id, .round = cluster_bootstrap->round,
+                              .promise = cluster_bootstrap->promise));
+    hm_data_save_file(node, HM_NODE_PROMISE_FILE, hm_buf_view(&bytes));
 }
 
 /* A corrupt file is treated as a promise to an unknown node, because it may have contained a
  * promise. `hivemind control bootstrap` overrides that promise. */
 void hm_cluster_bootstrap_recall_promise(struct hm_node *node, struct hm_bytes content)
 {
-    struct hm_foundation *foundation = node->foundation;
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    if (hm_message_decode_only(content, HM_MSG_founding_promise, &arena, &message) != HM_OK) {
-        memset(foundation->promise.node.bytes, 0xff, sizeof foundation->promise.node.bytes);
-        foundation->promise.round = UINT64_MAX;
-    } else if (hm_id_equal(&message.founding_promise.own, &node->id)) {
-        foundation->round = message.founding_promise.round;
-        foundation->promise = message.founding_promise.promise;
+    if (hm_message_decode_only(content, HM_MSG_bootstrap_promise, &arena, &message) != HM_OK) {
+        memset(cluster_bootstrap->promise.node.bytes, 0xff,
+               sizeof cluster_bootstrap->promise.node.bytes);
+        cluster_bootstrap->promise.round = UINT64_MAX;
+    } else if (hm_id_equal(&message.bootstrap_promise.own, &node->id)) {
+        cluster_bootstrap->round = message.bootstrap_promise.round;
+        cluster_bootstrap->promise = message.bootstrap_promise.promise;
     }
 }
 
 /* Releases the promise to another node when that node has started a higher round. */
 static void end_promise(struct hm_node *node)
 {
-    struct hm_promise *promise = &node->foundation->promise;
+    struct hm_promise *promise = &node->cluster_bootstrap->promise;
     const struct hm_applicant *applicant = hm_cluster_bootstrap_applicant(node, &promise->node);
     if (applicant && applicant->round > promise->round) {
         *promise = (struct hm_promise){0};
@@ -192,104 +195,107 @@ static void end_promise(struct hm_node *node)
  * in case a cluster already exists. */
 static bool does_stand(const struct hm_node *node, const struct hm_electorate *all)
 {
-    const struct hm_foundation *foundation = node->foundation;
-    const struct hm_id *promised = &foundation->promise.node;
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    const struct hm_id *promised = &cluster_bootstrap->promise.node;
     /* Previously known addresses indicate that a cluster may exist: a node that yielded to
      * another cluster retains that cluster's address. */
-    bool asks_nobody = all->there == all->total && node->known_count == 0;
-    bool listened = asks_nobody || node->now >= foundation->began_at + HM_NODE_LISTEN_MS;
+    bool has_no_join_address = all->there == all->total && node->known_count == 0;
+    bool listened =
+        has_no_join_address || node->now >= cluster_bootstrap->began_at + HM_NODE_LISTEN_MS;
     /* A token implies an existing cluster. Only `hivemind init` or a configured root key
      * overrides that. */
     return node->config.bootstrap &&
-           (foundation->marked || node->config.root_key || !hm_trust_endorsement(node).size) &&
-           hm_addr_is_none(&foundation->heard) &&
+           (cluster_bootstrap->marked || node->config.root_key ||
+            !hm_trust_endorsement(node).size) &&
+           hm_addr_is_none(&cluster_bootstrap->heard) &&
            (hm_id_is_none(promised) || hm_id_equal(promised, &node->id)) &&
            is_majority(all->there, all) && listened;
 }
 
 /* Makes a promise to the candidate with the lowest id. A node that is a candidate itself yields
  * to a candidate with a lower id, and starts a new round. */
-static void promise(struct hm_node *node, bool stands)
+static void make_promise(struct hm_node *node, bool stands)
 {
-    struct hm_foundation *foundation = node->foundation;
-    bool own = hm_id_equal(&foundation->promise.node, &node->id);
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    bool own = hm_id_equal(&cluster_bootstrap->promise.node, &node->id);
     struct hm_promise best = {0};
-    if ((!own && !hm_id_is_none(&foundation->promise.node)) ||
-        !hm_addr_is_none(&foundation->heard)) {
+    if ((!own && !hm_id_is_none(&cluster_bootstrap->promise.node)) ||
+        !hm_addr_is_none(&cluster_bootstrap->heard)) {
         return;
     }
     if (stands) {
-        best =
-            (struct hm_promise){node->id, foundation->round, node->config.name, node->config.addr};
+        best = (struct hm_promise){node->id, cluster_bootstrap->round, node->config.name,
+                                   node->config.addr};
     }
-    HM_EACH(foundation->applicants, foundation->applicant_count, one) {
+    HM_EACH(cluster_bootstrap->applicants, cluster_bootstrap->applicant_count, one) {
         if (one->stands && is_in_sight(node, one) &&
             (hm_id_is_none(&best.node) || hm_id_compare(&one->peer.id, &best.node) < 0)) {
             best = (struct hm_promise){one->peer.id, one->round, one->name, one->peer.addr};
         }
     }
-    if (!hm_id_is_none(&best.node) && !hm_id_equal(&best.node, &foundation->promise.node)) {
-        foundation->round += own;
-        foundation->promise = best;
-        foundation->tell_at = node->now;
+    if (!hm_id_is_none(&best.node) && !hm_id_equal(&best.node, &cluster_bootstrap->promise.node)) {
+        cluster_bootstrap->round += own;
+        cluster_bootstrap->promise = best;
+        cluster_bootstrap->announce_at = node->now;
         keep_promise(node);
     }
 }
 
 /* ---- messages ---- */
 
-static void tell_standing(struct hm_node *node, const struct hm_peer *to, uint64_t call,
-                          bool answer)
+static void send_candidacy(struct hm_node *node, const struct hm_peer *to, uint64_t call,
+                           bool answer)
 {
-    const struct hm_foundation *foundation = node->foundation;
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     uint8_t certificate[HM_SIGNATURE_BYTES];
     struct hm_message message =
-        HM_MSG(founding, .call = call, .answer = answer, .name = node->config.name);
+        HM_MSG(candidacy, .call = call, .answer = answer, .name = node->config.name);
     if (node->is_control) {
-        message.founding.control = true;
-        message.founding.bootstrap = node->config.bootstrap;
-        message.founding.stands = foundation->stood;
-        message.founding.round = foundation->round;
-        message.founding.promise = foundation->promise;
-        message.founding.certificate = hm_trust_certify(node, 0, certificate);
+        message.candidacy.control = true;
+        message.candidacy.bootstrap = node->config.bootstrap;
+        message.candidacy.stands = cluster_bootstrap->stood;
+        message.candidacy.round = cluster_bootstrap->round;
+        message.candidacy.promise = cluster_bootstrap->promise;
+        message.candidacy.certificate = hm_trust_certify(node, 0, certificate);
     }
     hm_io_queue_send(node, to, &message);
 }
 
-static void tell_all(struct hm_node *node)
+static void broadcast_candidacy(struct hm_node *node)
 {
-    struct hm_foundation *foundation = node->foundation;
-    foundation->tell_at = node->now + TELL_EVERY_MS;
-    HM_EACH(foundation->seats, node->config.join_count, seat) {
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    cluster_bootstrap->announce_at = node->now + ANNOUNCE_INTERVAL_MS;
+    HM_EACH(cluster_bootstrap->seats, node->config.join_count, seat) {
         if (!hm_addr_is_none(&seat->addr) && !hm_cluster_bootstrap_is_own_addr(node, &seat->addr)) {
-            tell_standing(node, &(struct hm_peer){.addr = seat->addr}, seat->call, false);
+            send_candidacy(node, &(struct hm_peer){.addr = seat->addr}, seat->call, false);
         }
     }
 }
 
 /* Returns the slot for applicant `id`: its existing slot, a free slot, or the slot of the least
  * recently seen applicant. */
-static struct hm_applicant *place_for(struct hm_foundation *foundation, const struct hm_id *id)
+static struct hm_applicant *slot_for(struct hm_cluster_bootstrap *cluster_bootstrap,
+                                     const struct hm_id *id)
 {
-    struct hm_applicant *oldest = foundation->applicants;
-    HM_EACH(foundation->applicants, foundation->applicant_count, one) {
+    struct hm_applicant *oldest = cluster_bootstrap->applicants;
+    HM_EACH(cluster_bootstrap->applicants, cluster_bootstrap->applicant_count, one) {
         if (hm_id_equal(&one->peer.id, id)) {
             return one;
         }
-        oldest = one->heard_at < oldest->heard_at ? one : oldest;
+        oldest = one->last_seen_at < oldest->last_seen_at ? one : oldest;
     }
-    return foundation->applicant_count < HM_NODE_APPLICANTS_MAX
-               ? &foundation->applicants[foundation->applicant_count++]
+    return cluster_bootstrap->applicant_count < HM_NODE_APPLICANTS_MAX
+               ? &cluster_bootstrap->applicants[cluster_bootstrap->applicant_count++]
                : oldest;
 }
 
 /* A node proves its address by echoing the call id, which was sent only to that address. A node
  * with a control certificate needs no such proof. */
-static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t call, bool control,
+static void bind_seat(struct hm_node *node, const struct hm_peer *who, uint64_t call, bool control,
                       bool is_certified)
 {
-    struct hm_foundation *foundation = node->foundation;
-    HM_EACH(foundation->seats, node->config.join_count, seat) {
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    HM_EACH(cluster_bootstrap->seats, node->config.join_count, seat) {
         bool echoes_call = call && seat->call == call;
         bool has_address = !hm_addr_is_none(&who->addr) && hm_addr_equal(&seat->addr, &who->addr);
         if (echoes_call || (is_certified && has_address)) {
@@ -302,49 +308,50 @@ static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t 
 void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sender *sender,
                                      const struct hm_message *message)
 {
-    const struct hm_founding *told = &message->founding;
-    struct hm_foundation *foundation = node->foundation;
+    const struct hm_candidacy *reported = &message->candidacy;
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     bool joins = node->phase == HM_PHASE_JOINING && node->cluster == 0;
     if (!joins || (node->is_control && !hm_cluster_bootstrap_is_undone(node))) {
         return; /* a node in a cluster reports that in its response to a join */
     }
     bool is_certified =
-        node->is_control && hm_trust_is_certified(node, sender, 0, told->certificate);
+        node->is_control && hm_trust_is_certified(node, sender, 0, reported->certificate);
     if (node->is_control) {
         renew_seats(node);
-        take_seat(node, &sender->peer, told->answer ? told->call : 0, told->control, is_certified);
+        bind_seat(node, &sender->peer, reported->answer ? reported->call : 0, reported->control,
+                  is_certified);
     }
-    if (node->is_control && told->control) {
-        *place_for(foundation, &sender->peer.id) =
+    if (node->is_control && reported->control) {
+        *slot_for(cluster_bootstrap, &sender->peer.id) =
             (struct hm_applicant){.peer = sender->peer,
-                                  .name = told->name,
-                                  .bootstrap = is_certified && told->bootstrap,
-                                  .stands = is_certified && told->stands,
-                                  .round = told->round,
-                                  .promise = told->promise,
-                                  .heard_at = node->now};
-        if (hm_addr_equal(&foundation->heard, &sender->peer.addr) && is_certified) {
+                                  .name = reported->name,
+                                  .bootstrap = is_certified && reported->bootstrap,
+                                  .stands = is_certified && reported->stands,
+                                  .round = reported->round,
+                                  .promise = reported->promise,
+                                  .last_seen_at = node->now};
+        if (hm_addr_equal(&cluster_bootstrap->heard, &sender->peer.addr) && is_certified) {
             /* The node at that address was in a cluster, and has restarted with an empty disk. */
-            foundation->heard = (struct hm_addr){0};
+            cluster_bootstrap->heard = (struct hm_addr){0};
         }
     }
-    if (!told->answer && hm_data_files_are_kept(node)) {
-        tell_standing(node, &sender->peer, told->call, true);
+    if (!reported->answer && hm_data_files_are_durable(node)) {
+        send_candidacy(node, &sender->peer, reported->call, true);
     }
 }
 
 void hm_cluster_bootstrap_on_joiner(struct hm_node *node, const struct hm_join *join)
 {
-    struct hm_foundation *foundation = node->foundation;
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     if (join->member.feature >= HM_FEATURE_OLDEST && join->member.feature < node->config.feature) {
-        foundation->feature = join->member.feature;
+        cluster_bootstrap->feature = join->member.feature;
     }
 }
 
 void hm_cluster_bootstrap_on_cluster_seen(struct hm_node *node, const struct hm_addr *addr)
 {
     if (!hm_addr_is_none(addr)) { /* a sender without an address must not clear the record */
-        node->foundation->heard = *addr;
+        node->cluster_bootstrap->heard = *addr;
     }
 }
 
@@ -352,22 +359,22 @@ void hm_cluster_bootstrap_on_cluster_seen(struct hm_node *node, const struct hm_
 
 void hm_cluster_bootstrap_begin(struct hm_node *node)
 {
-    node->foundation->began_at = node->foundation->tell_at = node->now;
+    node->cluster_bootstrap->began_at = node->cluster_bootstrap->announce_at = node->now;
 }
 
 void hm_cluster_bootstrap_end_mark(struct hm_node *node)
 {
-    if (node->foundation->marked) {
-        node->foundation->marked = false;
+    if (node->cluster_bootstrap->marked) {
+        node->cluster_bootstrap->marked = false;
         hm_data_drop_file(node, HM_NODE_BOOTSTRAP_FILE);
     }
 }
 
 void hm_cluster_bootstrap_tick(struct hm_node *node)
 {
-    struct hm_foundation *foundation = node->foundation;
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     /* A promise must be durable before it is sent, and before a bootstrap relies on it. */
-    if (!hm_cluster_bootstrap_is_undone(node) || !hm_data_files_are_kept(node)) {
+    if (!hm_cluster_bootstrap_is_undone(node) || !hm_data_files_are_durable(node)) {
         return;
     }
     renew_seats(node);
@@ -378,24 +385,26 @@ void hm_cluster_bootstrap_tick(struct hm_node *node)
         hm_cluster_bootstrap_create(node);
         return;
     }
-    promise(node, stands);
-    if (stands != foundation->stood) {
-        foundation->stood = stands;
-        foundation->tell_at = node->now;
+    make_promise(node, stands);
+    if (stands != cluster_bootstrap->stood) {
+        cluster_bootstrap->stood = stands;
+        cluster_bootstrap->announce_at = node->now;
     }
-    if (node->now >= foundation->tell_at && hm_data_files_are_kept(node)) {
-        tell_all(node);
+    if (node->now >= cluster_bootstrap->announce_at && hm_data_files_are_durable(node)) {
+        broadcast_candidacy(node);
     }
 }
 
-static hm_ms founding_deadline(const struct hm_node *node)
+static hm_ms bootstrap_deadline(const struct hm_node *node)
 {
-    const struct hm_foundation *foundation = node->foundation;
-    hm_ms listened = foundation->began_at + HM_NODE_LISTEN_MS;
-    if (!hm_cluster_bootstrap_is_undone(node) || !hm_data_files_are_kept(node)) {
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    hm_ms listened = cluster_bootstrap->began_at + HM_NODE_LISTEN_MS;
+    if (!hm_cluster_bootstrap_is_undone(node) || !hm_data_files_are_durable(node)) {
         return HM_NEVER;
     }
-    return node->now < listened && listened < foundation->tell_at ? listened : foundation->tell_at;
+    return node->now < listened && listened < cluster_bootstrap->announce_at
+               ? listened
+               : cluster_bootstrap->announce_at;
 }
 
 void hm_cluster_bootstrap_create(struct hm_node *node)
@@ -408,62 +417,62 @@ void hm_cluster_bootstrap_create(struct hm_node *node)
     }
     hm_cluster_bootstrap_continue(node);
     hm_io_queue_log(node, HM_LOG_INFO, "bootstrapping a cluster", "cluster=%016llx",
-                    (unsigned long long)node->foundation->cluster);
+                    (unsigned long long)node->cluster_bootstrap->cluster);
 }
 
 void hm_cluster_bootstrap_continue(struct hm_node *node)
 {
-    hm_phase_enter(node, HM_PHASE_FOUNDING, "bootstrapping a cluster");
+    hm_phase_enter(node, HM_PHASE_BOOTSTRAPPING, "bootstrapping a cluster");
     do {
-        node->foundation->cluster = hm_random_u64(&node->random);
-    } while (node->foundation->cluster == 0);
+        node->cluster_bootstrap->cluster = hm_random_u64(&node->random);
+    } while (node->cluster_bootstrap->cluster == 0);
 }
 
 /* Submits this node's supported feature level, some time after the cluster was bootstrapped at
  * the level of an older release. The waiting nodes of that release have joined by then. */
-static void tell_own_feature(struct hm_node *node)
+static void submit_feature_level(struct hm_node *node)
 {
-    if (node->foundation->feature_at && node->now >= node->foundation->feature_at) {
-        node->foundation->feature_at = 0;
+    if (node->cluster_bootstrap->feature_at && node->now >= node->cluster_bootstrap->feature_at) {
+        node->cluster_bootstrap->feature_at = 0;
         hm_event_log_resubmit_start(node);
     }
 }
 
 /* Proposes the first entry of a new cluster, as soon as this bootstrapping node is the leader. */
-static void propose_founding(struct hm_node *node)
+static void propose_bootstrap(struct hm_node *node)
 {
-    struct hm_foundation *foundation = node->foundation;
-    tell_own_feature(node);
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    submit_feature_level(node);
     struct hm_label roles[HM_NODE_ROLES_MAX];
-    struct hm_member founder = hm_peers_own_member(node, roles);
+    struct hm_member first_member = hm_peers_own_member(node, roles);
     HM_LOCAL(hm_buf, body);
     struct hm_pending pending = {0};
-    if (!foundation->cluster || hm_raft_role(node->control.raft) != HM_RAFT_LEADER) {
+    if (!cluster_bootstrap->cluster || hm_raft_role(node->control.raft) != HM_RAFT_LEADER) {
         return;
     }
     /* Nodes of an older release are waiting to join, so the cluster starts at their feature
      * level. Once they are members, the level stays there until they are upgraded. */
-    if (foundation->feature) {
-        founder.feature = foundation->feature;
+    if (cluster_bootstrap->feature) {
+        first_member.feature = cluster_bootstrap->feature;
         hm_event_log_defer_start(node);
-        foundation->feature_at = node->now + OLDER_JOIN_MS;
+        cluster_bootstrap->feature_at = node->now + OLDER_JOIN_MS;
     }
     hm_message_encode(&body,
-                      &HM_MSG(request_found, .cluster = foundation->cluster,
-                              .history = hm_random_id(&node->random), .founder = founder,
+                      &HM_MSG(request_bootstrap, .cluster = cluster_bootstrap->cluster,
+                              .history = hm_random_id(&node->random), .first_member = first_member,
                               .key = {hm_node_own_key(node)->public_key, HM_PUBLIC_KEY_BYTES}));
     if (hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending) != HM_OK) {
         return;
     }
-    foundation->cluster = 0;
+    cluster_bootstrap->cluster = 0;
 }
 
 /* ---- `hivemind control bootstrap` ---- */
 
 void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_request *request)
 {
-    const struct hm_foundation *foundation = node->foundation;
-    const struct hm_promise *promised = &foundation->promise;
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    const struct hm_promise *promised = &cluster_bootstrap->promise;
     if (!node->is_control) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
                                   "cannot bootstrap a cluster: node %s does not have the control "
@@ -475,18 +484,18 @@ void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_reque
             "cannot bootstrap a cluster: node %s is or was a member of a cluster, so its data "
             "directory is not empty. See `hivemind status`",
             node->config.name.text);
-    } else if (!hm_addr_is_none(&foundation->heard)) {
+    } else if (!hm_addr_is_none(&cluster_bootstrap->heard)) {
         hm_incoming_answer_status(
             node, request->token, HM_DENIED,
             "cannot bootstrap a cluster: %s already belongs to a cluster, which this node is "
             "joining. If that cluster has permanently lost its quorum, run `hivemind control "
             "recover` on one of its control nodes. If no control node is left, remove that address "
             "from `join`",
-            HM_ADDR_TEXT(&foundation->heard));
+            HM_ADDR_TEXT(&cluster_bootstrap->heard));
     } else if (!hm_root_key_is_set(hm_trust_root_key(node))) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
                                   "cannot bootstrap a cluster: " HM_BOOTSTRAP_NEEDS_ROOT_KEY);
-    } else if (request->message->found.now) {
+    } else if (request->message->bootstrap_command.now) {
         hm_incoming_answer_status(node, request->token, HM_OK, "%s", "");
         hm_cluster_bootstrap_create(node);
     } else {
@@ -505,17 +514,17 @@ void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_reque
 
 void hm_cluster_bootstrap_set_marked(struct hm_node *node)
 {
-    node->foundation->marked = true;
+    node->cluster_bootstrap->marked = true;
 }
 
 bool hm_cluster_bootstrap_is_marked(const struct hm_node *node)
 {
-    return node->foundation->marked;
+    return node->cluster_bootstrap->marked;
 }
 
-const struct hm_subsystem hm_part_foundation = {
-    .size = sizeof(struct hm_foundation),
+const struct hm_subsystem hm_subsystem_cluster_bootstrap = {
+    .size = sizeof(struct hm_cluster_bootstrap),
     .needs = HM_NEEDS_LOG,
-    .tick = propose_founding,
-    .deadline = founding_deadline,
+    .tick = propose_bootstrap,
+    .deadline = bootstrap_deadline,
 };

@@ -1,4 +1,4 @@
-/* Cluster bootstrap ("founding"): control nodes that are not in a cluster agree on the node that
+/* Cluster bootstrap: control nodes that are not in a cluster agree on the node that
  * creates the cluster. See docs/explanation/consistency.md for the algorithm. */
 #pragma once
 
@@ -33,7 +33,7 @@ void hm_cluster_bootstrap_end_mark(struct hm_node *node);
 void hm_cluster_bootstrap_on_cluster_seen(struct hm_node *node, const struct hm_addr *addr);
 /* Records the feature level of a joining node that contacts this node before a cluster exists. */
 void hm_cluster_bootstrap_on_joiner(struct hm_node *node, const struct hm_join *join);
-/* Handles the message `founding`, which contains another node's candidacy and promise. */
+/* Handles the message `candidacy`, which contains another node's candidacy and promise. */
 void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sender *sender,
                                      const struct hm_message *message);
 /* Handles `hivemind control bootstrap`. */

@@ -1,4 +1,4 @@
-/* The private state of the subsystem `foundation`. */
+/* The private state of the subsystem `cluster_bootstrap`. */
 #pragma once
 
 #include "core/node/control/cluster_bootstrap.h"
@@ -21,18 +21,18 @@ struct hm_applicant {
     bool stands; /* the node is a candidate: it requests promises to bootstrap the cluster */
     uint64_t round;
     struct hm_promise promise;
-    hm_ms heard_at;
+    hm_ms last_seen_at;
 };
 
 /* A zeroed struct is a valid initial state. */
-struct hm_foundation {
+struct hm_cluster_bootstrap {
     bool marked;      /* the file HM_NODE_BOOTSTRAP_FILE exists */
     uint64_t cluster; /* id of the cluster that this node is bootstrapping; 0: none */
     hm_ms began_at;   /* when this node started looking for other nodes */
     /* When this node next sends its candidacy and its promise to the other nodes. */
-    hm_ms tell_at;
-    bool stood;        /* this node has announced that it is a candidate */
-    size_t told_there; /* number of reachable control nodes in the last logged status */
+    hm_ms announce_at;
+    bool stood;              /* this node has announced that it is a candidate */
+    size_t logged_reachable; /* number of reachable control nodes in the last logged status */
     /* Address of a member of an existing cluster; none: no cluster was detected. */
     struct hm_addr heard;
     uint64_t round; /* `round` and `promise` are stored in the file `promise` */

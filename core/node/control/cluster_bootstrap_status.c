@@ -13,14 +13,14 @@ static bool is_answered(const struct hm_node *node, size_t seat)
 {
     const struct hm_node_config *config = &node->config;
     for (size_t i = 0; i < config->join_count; i++) {
-        const struct hm_seat *one = &node->foundation->seats[i];
+        const struct hm_seat *one = &node->cluster_bootstrap->seats[i];
         if (config->join_entry[i] == config->join_entry[seat] && one->addr.family != 0 &&
-            one->addr.family != node->foundation->seats[seat].addr.family &&
+            one->addr.family != node->cluster_bootstrap->seats[seat].addr.family &&
             hm_cluster_bootstrap_applicant(node, &one->id)) {
             return true; /* the machine responded at its address of the other IP family */
         }
     }
-    const struct hm_seat *own = &node->foundation->seats[seat];
+    const struct hm_seat *own = &node->cluster_bootstrap->seats[seat];
     return hm_cluster_bootstrap_is_own_addr(node, &own->addr) ||
            hm_cluster_bootstrap_applicant(node, &own->id) ||
            (!hm_id_is_none(&own->id) && !own->control);
@@ -31,7 +31,7 @@ static void add_missing(struct hm_buf *line, const struct hm_node *node)
     const char *between = "; missing: ";
     size_t nameless = node->config.join_missing;
     for (size_t i = 0; i < node->config.join_count; i++) {
-        const struct hm_addr *addr = &node->foundation->seats[i].addr;
+        const struct hm_addr *addr = &node->cluster_bootstrap->seats[i].addr;
         if (hm_addr_is_none(addr)) {
             nameless++;
         } else if (!is_answered(node, i)) {
@@ -49,14 +49,14 @@ static void add_missing(struct hm_buf *line, const struct hm_node *node)
  * promise can block the bootstrap. */
 static const struct hm_promise *find_lost_promise(const struct hm_node *node, struct hm_name *whose)
 {
-    const struct hm_foundation *foundation = node->foundation;
-    const struct hm_promise *own = &foundation->promise;
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
+    const struct hm_promise *own = &cluster_bootstrap->promise;
     *whose = node->config.name;
     if (!hm_id_is_none(&own->node) && !hm_id_equal(&own->node, &node->id) &&
         !hm_cluster_bootstrap_applicant(node, &own->node)) {
         return own;
     }
-    HM_EACH(foundation->applicants, foundation->applicant_count, one) {
+    HM_EACH(cluster_bootstrap->applicants, cluster_bootstrap->applicant_count, one) {
         const struct hm_id *promised = &one->promise.node;
         if (hm_cluster_bootstrap_applicant(node, &one->peer.id) && !hm_id_is_none(promised) &&
             !hm_id_equal(promised, &node->id) && !hm_cluster_bootstrap_applicant(node, promised)) {
@@ -67,11 +67,11 @@ static const struct hm_promise *find_lost_promise(const struct hm_node *node, st
     return NULL;
 }
 
-static bool may_anybody_found(const struct hm_node *node)
+static bool may_any_node_bootstrap(const struct hm_node *node)
 {
-    const struct hm_foundation *foundation = node->foundation;
+    const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     return node->config.bootstrap ||
-           HM_FIND(foundation->applicants, foundation->applicant_count, one,
+           HM_FIND(cluster_bootstrap->applicants, cluster_bootstrap->applicant_count, one,
                    one->bootstrap && hm_cluster_bootstrap_applicant(node, &one->peer.id));
 }
 
@@ -87,7 +87,8 @@ static bool is_stranded(const struct hm_node *node)
 bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, size_t size)
 {
     HM_LOCAL(hm_buf, line);
-    if (!hm_cluster_bootstrap_is_undone(node) || !hm_addr_is_none(&node->foundation->heard)) {
+    if (!hm_cluster_bootstrap_is_undone(node) ||
+        !hm_addr_is_none(&node->cluster_bootstrap->heard)) {
         return false;
     }
     if (is_stranded(node)) {
@@ -105,7 +106,7 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
     struct hm_electorate all = hm_cluster_bootstrap_electorate(node);
     struct hm_name whose;
     const struct hm_promise *lost = find_lost_promise(node, &whose);
-    if (all.there <= 1 && !may_anybody_found(node)) { /* for example, after `hivemind join` */
+    if (all.there <= 1 && !may_any_node_bootstrap(node)) { /* for example, after `hivemind join` */
         hm_buf_printf(&line,
                       "no cluster yet: no other control node responds. Check that the other nodes "
                       "are running and that no firewall blocks UDP or TCP port %u",
@@ -122,7 +123,7 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
                       "bootstrap` on another control node",
                       whose.text, lost->name.size ? lost->name.text : "a node",
                       HM_ADDR_TEXT(&lost->addr));
-    } else if (!may_anybody_found(node)) {
+    } else if (!may_any_node_bootstrap(node)) {
         hm_buf_printf(&line, "no cluster yet: no reachable control node is allowed to bootstrap. "
                              "Set `control: {bootstrap: true}` on each control node, or run "
                              "`hivemind control bootstrap` on one of them");
@@ -135,23 +136,24 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
     add_missing(&line, node);
     snprintf(text, size, "%s", hm_buf_text(&line));
     /* Names come from other nodes, and may contain control characters. */
-    for (char *letter = text; *letter; letter++) {
-        *letter = iscntrl((unsigned char)*letter) ? ' ' : *letter;
+    for (char *endorsement = text; *endorsement; endorsement++) {
+        *endorsement = iscntrl((unsigned char)*endorsement) ? ' ' : *endorsement;
     }
     return true;
 }
 
 void hm_cluster_bootstrap_status_report(struct hm_node *node)
 {
-    struct hm_foundation *foundation = node->foundation;
+    struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     char text[512];
-    bool listened = node->now >= foundation->began_at + HM_NODE_LISTEN_MS || is_stranded(node);
+    bool listened =
+        node->now >= cluster_bootstrap->began_at + HM_NODE_LISTEN_MS || is_stranded(node);
     if (!listened || !hm_cluster_bootstrap_status_text(node, text, sizeof text)) {
         return;
     }
     size_t there = hm_cluster_bootstrap_electorate(node).there;
-    if (there != foundation->told_there) {
-        foundation->told_there = there;
+    if (there != cluster_bootstrap->logged_reachable) {
+        cluster_bootstrap->logged_reachable = there;
         if (is_stranded(node)) {
             hm_io_queue_log(node, HM_LOG_ERROR, "not in a cluster", "reason=\"%s\"", text);
         } else {

@@ -83,7 +83,7 @@ void hm_control_sides_stamp_roles(const struct hm_node *node, struct hm_request_
 }
 
 /* Copies the text into `arena`, and frees it. */
-static struct hm_bytes take_text(struct hm_buf *text, struct hm_arena *arena)
+static struct hm_bytes move_text(struct hm_buf *text, struct hm_arena *arena)
 {
     struct hm_bytes copy =
         hm_arena_copy(arena, (struct hm_bytes){text->data, hm_min(text->size, ADVICE_BYTES_MAX)});
@@ -107,8 +107,8 @@ void hm_control_sides_advise(struct hm_node *node, struct hm_revocation *revocat
             revocation->advice[revocation->advice_count++] =
                 (struct hm_role_advice){.role = hm_name_of(hooks->role),
                                         .is_automatic = advice.is_automatic,
-                                        .rotate_now = take_text(&advice.rotate_now, arena),
-                                        .later = take_text(&advice.later, arena)};
+                                        .rotate_now = move_text(&advice.rotate_now, arena),
+                                        .later = move_text(&advice.later, arena)};
         }
     }
 }
@@ -156,7 +156,7 @@ static hm_ms find_deadline(const struct hm_node *node)
     return is_needed ? node->control_contexts->lead_tick_at : HM_NEVER;
 }
 
-const struct hm_subsystem hm_part_control_contexts = {
+const struct hm_subsystem hm_subsystem_control_contexts = {
     .size = sizeof(struct hm_control_contexts),
     .tick = tick_leader,
     .deadline = find_deadline,

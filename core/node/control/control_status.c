@@ -48,7 +48,7 @@ struct hm_control_node hm_control_status_voter(const struct hm_node *node,
 
 /* Returns true if the query should be forwarded to the leader, which alone knows the replication
  * progress. Without a quorum, this node responds itself. */
-static bool asks_leader(struct hm_node *node, const struct hm_control_query *query)
+static bool needs_leader(struct hm_node *node, const struct hm_control_query *query)
 {
     const struct hm_raft *raft = node->control.raft;
     if (query->local || node->phase == HM_PHASE_FENCED) {
@@ -57,8 +57,8 @@ static bool asks_leader(struct hm_node *node, const struct hm_control_query *que
     return !raft || (!hm_node_is_leader(node) && hm_raft_has_quorum(raft, node->now));
 }
 
-static enum hm_status verdict(const struct hm_node *node, const struct hm_control_reply *reply,
-                              char *text, size_t size)
+static enum hm_status write_summary(const struct hm_node *node,
+                                    const struct hm_control_reply *reply, char *text, size_t size)
 {
     size_t voting = 0;
     size_t silent = 0;
@@ -118,7 +118,7 @@ void hm_control_status_on_query(struct hm_node *node, const struct hm_request *r
                                   node->config.name.text);
         return;
     }
-    if (asks_leader(node, query)) {
+    if (needs_leader(node, query)) {
         hm_outgoing_forward(node, request->token, request->message);
         return;
     }
@@ -128,7 +128,7 @@ void hm_control_status_on_query(struct hm_node *node, const struct hm_request *r
     size_t count;
     const struct hm_voter *voters = hm_raft_voters(raft, &count);
     struct hm_message message = HM_MSG(
-        control_reply, .teller = node->config.name, .epoch = node->view->epoch,
+        control_reply, .reporter = node->config.name, .epoch = node->view->epoch,
         .index = node->view->index, .term = hm_raft_term(raft), .last = hm_raft_last_index(raft),
         .commit = hm_raft_commit(raft), .applied = hm_participant_applied(node->control.log),
         .snapshot = hm_raft_snapshot_index(raft),
@@ -141,7 +141,7 @@ void hm_control_status_on_query(struct hm_node *node, const struct hm_request *r
         nodes[i] = hm_control_status_voter(node, &voters[i]);
     }
     struct hm_control_reply *reply = &message.control_reply;
-    reply->status = (uint16_t)verdict(node, reply, text, sizeof text);
+    reply->status = (uint16_t)write_summary(node, reply, text, sizeof text);
     reply->verdict = hm_bytes_of_text(text);
     hm_incoming_answer(node, request->token, &message);
 }

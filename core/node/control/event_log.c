@@ -25,8 +25,8 @@
 
 #define SILENCE_MS       3000u
 #define VOTER_SILENCE_MS 1000u
-#define TELL_START_MS    1000u
-#define COMMIT_KEPT_MS   1000u
+#define SUBMIT_START_MS  1000u
+#define COMMIT_SAVE_MS   1000u
 
 enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file *files,
                                  size_t count, struct hm_buf *error)
@@ -95,7 +95,7 @@ static void answer_pending(struct hm_node *node, uint64_t token, const struct hm
 /* Publishes an event to the feeds. Old events that are replayed at startup are not signed,
  * because that would take seconds. A node that lacks such an event receives it over this node's
  * signed stream (member/feeds.c). */
-static void publish(struct hm_node *node, const struct hm_event *event)
+static void publish_event(struct hm_node *node, const struct hm_event *event)
 {
     HM_LOCAL(hm_buf, body);
     struct hm_event with_signature;
@@ -115,22 +115,22 @@ static void learn_cluster(struct hm_node *node)
 {
     if (node->cluster == 0 && node->view->cluster) {
         node->cluster = node->view->cluster;
-        hm_generation_take(node, hm_raft_generation(node->control.raft));
-        hm_data_keep_identity(node);
+        hm_generation_adopt(node, hm_raft_generation(node->control.raft));
+        hm_data_save_identity(node);
         if (node->phase < HM_PHASE_STOPPING) {
             hm_phase_enter(node, HM_PHASE_ADOPTING, "cluster found in the log");
         }
     }
 }
 
-static void applied(struct hm_node *node, const struct hm_outcome *outcome)
+static void on_applied(struct hm_node *node, const struct hm_outcome *outcome)
 {
     uint64_t newest = node->view->index;
     learn_cluster(node);
     for (uint64_t i = newest - outcome->events + 1; i <= newest; i++) {
         const struct hm_event *event = hm_state_event(node->control.state, i);
         HM_ASSERT(event != NULL);
-        publish(node, event);
+        publish_event(node, event);
         node->upward->event(node, event);
     }
 }
@@ -140,8 +140,9 @@ static void applied(struct hm_node *node, const struct hm_outcome *outcome)
 static void restart_feeds(struct hm_node *node)
 {
     const struct hm_state *state = node->control.state;
-    struct hm_place places[HM_FEED_COUNT] = {{node->view->epoch, node->view->members_position},
-                                             {node->view->epoch, node->view->state_position}};
+    struct hm_feed_position places[HM_FEED_COUNT] = {
+        {node->view->epoch, node->view->members_position},
+        {node->view->epoch, node->view->state_position}};
     uint64_t oldest;
     uint64_t newest;
     hm_state_events_held(state, &oldest, &newest);
@@ -161,27 +162,28 @@ static void restart_feeds(struct hm_node *node)
     hm_feed_start(&node->feeds[HM_FEED_MEMBERS], places[HM_FEED_MEMBERS]);
     hm_feed_start(&node->feeds[HM_FEED_STATE], places[HM_FEED_STATE]);
     for (uint64_t i = oldest; i <= newest; i++) {
-        publish(node, hm_state_event(state, i));
+        publish_event(node, hm_state_event(state, i));
     }
 }
 
-static void installed(struct hm_node *node)
+static void on_snapshot_installed(struct hm_node *node)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_missed missed = {0};
-    struct hm_place told = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
+    struct hm_feed_position reported = hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]);
     hm_named_logs_on_state_replaced(node);
     learn_cluster(node);
     restart_feeds(node);
     node->upward->replaced(node);
     if (node->caught_up) {
-        hm_missed_events_find(node, told, hm_feed_place(&node->feeds[HM_FEED_MEMBERS]), &arena,
+        hm_missed_events_find(node, reported,
+                              hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]), &arena,
                               &missed);
         hm_missed_events_deliver(node, &missed);
     }
 }
 
-static void broken(struct hm_node *node, uint64_t index)
+static void on_log_failure(struct hm_node *node, uint64_t index)
 {
     hm_io_queue_log(node, HM_LOG_ERROR, "cannot decode log entry",
                     "index=%llu consequence=\"stopping to avoid inconsistent state\"",
@@ -213,7 +215,7 @@ static void role_changed(struct hm_node *node, const struct hm_log_effect *effec
     event_log->was_leader = leads;
 }
 
-static void take_notice(struct hm_node *node, const struct hm_log_effect *effect)
+static void handle_notice(struct hm_node *node, const struct hm_log_effect *effect)
 {
     switch (effect->notice) {
     case HM_RAFT_ROLE_CHANGED:
@@ -270,16 +272,16 @@ static void on_named_effect(struct hm_node *node, const struct hm_log_effect *ef
 /* Submits this node's address, roles and boot number to the log. The log records each start, so
  * that a rolled-back data directory can be detected. That check runs first, and only after this
  * node has applied all committed entries. */
-static void tell_start(struct hm_node *node)
+static void submit_start(struct hm_node *node)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
-    bool is_due = !node->event_log->start_is_told && node->now >= node->event_log->tell_start_at &&
-                  node->phase == HM_PHASE_MEMBER;
+    bool is_due = !node->event_log->start_is_submitted &&
+                  node->now >= node->event_log->submit_start_at && node->phase == HM_PHASE_MEMBER;
     if (!is_due || !hm_generation_knows_log(node)) {
         return;
     }
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
-    node->event_log->start_is_told = true;
+    node->event_log->start_is_submitted = true;
     if (own) { /* the event of the last start may be in a snapshot instead */
         hm_stale_data_directory_note_start(node, &own->id, own->boot);
     }
@@ -315,20 +317,20 @@ static void pump_logs(struct hm_node *node)
         }
         case HM_LOG_APPLIED:
             if (effect.outcome) {
-                applied(node, effect.outcome);
+                on_applied(node, effect.outcome);
             }
             break;
         case HM_LOG_INSTALLED:
-            installed(node);
+            on_snapshot_installed(node);
             break;
         case HM_LOG_ANSWER:
             answer_pending(node, effect.token, effect.outcome);
             break;
         case HM_LOG_NOTICE:
-            take_notice(node, &effect);
+            handle_notice(node, &effect);
             break;
         case HM_LOG_BROKEN:
-            broken(node, effect.number);
+            on_log_failure(node, effect.number);
             break;
         case HM_LOG_PERSIST:
             break; /* persistence is handled inside hm_logs */
@@ -337,7 +339,7 @@ static void pump_logs(struct hm_node *node)
     if (node->control.logs) {
         hm_named_logs_defer(node);
         hm_named_logs_sync(node);
-        tell_start(node);
+        submit_start(node);
     }
 }
 
@@ -359,7 +361,7 @@ static bool is_of_strange_generation(const struct hm_node *node, const struct hm
 static bool awaits_identity(const struct hm_node *node)
 {
     return node->phase == HM_PHASE_ADOPTING && hm_raft_last_index(node->control.raft) == 0 &&
-           !hm_data_files_are_kept(node);
+           !hm_data_files_are_durable(node);
 }
 
 /* Returns true if the sender may send messages for this log. A message from another generation
@@ -377,10 +379,10 @@ static bool is_from_participant(struct hm_node *node, const struct hm_peer *from
 /* Returns true if this message may come from a voter of a named log that is no longer a control
  * node. Not if this node is excluded from that log, because its list of voters is then outdated.
  * Never for the message `forgotten`, which affects all logs of this node. */
-static bool takes_from_voters(const struct hm_node *node, const struct hm_message *message)
+static bool accepts_from_voters(const struct hm_node *node, const struct hm_message *message)
 {
     const struct hm_named *named = hm_named_logs_at(node, message->append.log);
-    return !named || (message->kind != HM_MSG_forgotten && !hm_named_logs_is_kept_out(node, named));
+    return !named || (message->kind != HM_MSG_forgotten && !hm_named_logs_is_excluded(node, named));
 }
 
 bool hm_event_log_accepts_sender(struct hm_node *node, const struct hm_id *id,
@@ -391,7 +393,7 @@ bool hm_event_log_accepts_sender(struct hm_node *node, const struct hm_id *id,
     }
     const struct hm_participant *log = hm_logs_find(node->control.logs, message->append.log);
     return hm_permissions_raft(
-        node, id, log && takes_from_voters(node, message) ? hm_participant_raft(log) : NULL);
+        node, id, log && accepts_from_voters(node, message) ? hm_participant_raft(log) : NULL);
 }
 
 /* Returns true if the sender participates in the same log and generation as this node. Records a
@@ -427,8 +429,8 @@ void hm_event_log_start_submitted(struct hm_node *node, const struct hm_call *,
     }
     /* The log rejects the address while it belongs to another member. That member may have
      * failed and be about to be removed, so retry. */
-    event_log->start_is_told = answer->status == HM_OK;
-    event_log->tell_start_at = node->now + TELL_START_MS;
+    event_log->start_is_submitted = answer->status == HM_OK;
+    event_log->submit_start_at = node->now + SUBMIT_START_MS;
     if (answer->status != HM_OK && !event_log->refused) {
         event_log->refused = true;
         hm_io_queue_log(node, HM_LOG_ERROR, "restart not accepted", "status=%s reason=\"%.*s\"",
@@ -496,7 +498,7 @@ static void keep_commit(struct hm_node *node)
                       HM_SUM(hm_named_logs_all(node), hm_named_logs_count(node), named,
                              hm_raft_commit((*named)->upkeep.raft));
     if (event_log->commit_at == 0 && commit != event_log->commit) {
-        event_log->commit_at = node->now + COMMIT_KEPT_MS;
+        event_log->commit_at = node->now + COMMIT_SAVE_MS;
     } else if (event_log->commit_at != 0 && node->now >= event_log->commit_at) {
         event_log->commit_at = 0;
         event_log->commit = commit;
@@ -532,7 +534,7 @@ static void reset_peer(struct hm_node *node, const struct hm_addr *, const struc
     }
 }
 
-const struct hm_subsystem hm_part_event_log = {
+const struct hm_subsystem hm_subsystem_event_log = {
     .size = sizeof(struct hm_event_log),
     .tick = tick_control,
     .deadline = control_deadline,

@@ -6,10 +6,10 @@
 /* A zeroed struct is a valid initial state. */
 struct hm_event_log {
     bool was_leader;
-    bool start_is_told;  /* this node has submitted its start to the log */
-    hm_ms tell_start_at; /* when to submit the start, or to retry */
-    bool refused;        /* the log has rejected the start; only the first rejection is logged */
-    uint64_t commit;     /* sum of the commit indexes that were last written to disk */
-    hm_ms commit_at;     /* when to write the commit index; 0: it has not changed */
-    hm_ms silent_at;     /* when to send a join if the membership is still unconfirmed */
+    bool start_is_submitted; /* this node has submitted its start to the log */
+    hm_ms submit_start_at;   /* when to submit the start, or to retry */
+    bool refused;    /* the log has rejected the start; only the first rejection is logged */
+    uint64_t commit; /* sum of the commit indexes that were last written to disk */
+    hm_ms commit_at; /* when to write the commit index; 0: it has not changed */
+    hm_ms silent_at; /* when to send a join if the membership is still unconfirmed */
 };

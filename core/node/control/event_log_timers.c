@@ -4,12 +4,12 @@
 
 void hm_event_log_resubmit_start(struct hm_node *node)
 {
-    node->event_log->start_is_told = false;
+    node->event_log->start_is_submitted = false;
 }
 
 void hm_event_log_defer_start(struct hm_node *node)
 {
-    node->event_log->start_is_told = true;
+    node->event_log->start_is_submitted = true;
 }
 
 void hm_event_log_reset_join_timer(struct hm_node *node)

@@ -20,8 +20,8 @@ static bool is_well(void *context, const struct hm_id *id)
 
 /* Asks the joiner's future observers to probe it. Skips unresponsive and stopping members,
  * because after a power failure most members may be offline. */
-static void ask_witnesses(struct hm_node *node, const struct hm_peer *joiner, uint64_t call,
-                          struct hm_joiner_probe *reach)
+static void request_witness_probes(struct hm_node *node, const struct hm_peer *joiner,
+                                   uint64_t call, struct hm_joiner_probe *reach)
 {
     uint32_t numbers[HM_RINGS_MAX];
     const struct hm_members *members = &node->view->members;
@@ -34,9 +34,9 @@ static void ask_witnesses(struct hm_node *node, const struct hm_peer *joiner, ui
             reach->reached_by++;
             reach->witnesses++;
         } else {
-            struct hm_message question =
+            struct hm_message request =
                 HM_MSG(witness, .call = call, .joiner = joiner->id, .addr = joiner->addr);
-            hm_io_queue_send(node, &(struct hm_peer){member->id, member->addr}, &question);
+            hm_io_queue_send(node, &(struct hm_peer){member->id, member->addr}, &request);
             reach->witnesses++;
         }
     }
@@ -46,7 +46,7 @@ static enum hm_reach_result try_witnesses(struct hm_node *node, const struct hm_
                                           uint64_t call, struct hm_joiner_probe *reach)
 {
     if (node->now >= reach->next_at) {
-        ask_witnesses(node, joiner, call, reach);
+        request_witness_probes(node, joiner, call, reach);
         reach->next_at = node->now + TRY_GAP_MS;
     }
     if (2 * reach->reached_by >= reach->witnesses) {
@@ -60,10 +60,10 @@ enum hm_reach_result hm_join_reachability_try(struct hm_node *node, const struct
                                               uint64_t call, struct hm_joiner_probe *reach)
 {
     reach->until = reach->until ? reach->until : node->now + SILENT_MS;
-    if (!reach->asked && !reach->stream) {
-        struct hm_message question = HM_MSG(reach_stream, .call = call);
-        hm_io_queue_send(node, joiner, &question);
-        reach->asked = true;
+    if (!reach->requested && !reach->stream) {
+        struct hm_message request = HM_MSG(reach_stream, .call = call);
+        hm_io_queue_send(node, joiner, &request);
+        reach->requested = true;
     }
     if (reach->datagram && reach->stream) {
         return reach->returns ? try_witnesses(node, joiner, call, reach) : HM_REACH_GOOD;

@@ -31,9 +31,9 @@ static void fill_digest(const struct hm_node *node, const struct hm_join *join,
                                  members->state_rings.count);
     }
     const struct hm_member *own = hm_members_find(members, &join->member.id);
-    digest->members_place =
-        hm_feed_place_at(&node->feeds[HM_FEED_MEMBERS], node->view->members_position);
-    digest->state_place = hm_feed_place(&node->feeds[HM_FEED_STATE]);
+    digest->members_feed_position =
+        hm_feed_position_at(&node->feeds[HM_FEED_MEMBERS], node->view->members_position);
+    digest->state_feed_position = hm_feed_current_position(&node->feeds[HM_FEED_STATE]);
     digest->index = node->view->index;
     digest->total = node->view->total;
     digest->whole = node->is_control;
@@ -94,7 +94,8 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
         digest->reason = hm_buf_view(&wanted);
         fill_digest(node, join, &arena, digest);
         if (join->cluster == node->cluster) {
-            hm_missed_events_find(node, join->told, digest->members_place, &arena, &digest->missed);
+            hm_missed_events_find(node, join->reported, digest->members_feed_position, &arena,
+                                  &digest->missed);
         }
     }
     hm_io_queue_send(node, &joiner, &message);

@@ -17,7 +17,7 @@
 #define HOPS_MAX  3u
 #define BATCH_MAX 1024u
 /* A joiner that has not retried for this long has stopped, or got a response from another node. */
-#define KEPT_MS 10000u
+#define RETENTION_MS 10000u
 /* If more joiners are waiting, their future observers do not probe them. A network partition has
  * probably healed, and each such test costs 16 datagrams. */
 #define RETURNS_MAX 64u
@@ -36,7 +36,7 @@ struct hm_waiting_join {
     /* The batch was rejected. The join is proposed again alone, to obtain the reason for this
      * joiner. */
     bool alone;
-    hm_ms asked_at;
+    hm_ms requested_at;
     struct hm_bytes join; /* the encoded message `join`; owned */
 };
 
@@ -48,8 +48,8 @@ struct hm_join_requests {
     uint64_t batch; /* number of the last batch */
     hm_ms flush_at; /* when to propose the next batch; HM_NEVER: no join is waiting */
     struct hm_join_batch crowd;
-    hm_ms reach_at;       /* when to retry the joiners that were not reached yet */
-    struct hm_peer asker; /* the leader that last asked this node to probe a joiner */
+    hm_ms reach_at;           /* when to retry the joiners that were not reached yet */
+    struct hm_peer requester; /* the leader that last asked this node to probe a joiner */
     /* This node's old address, while this node is the only voter and checks whether it is a
      * clone. */
     struct hm_former_address former;
@@ -108,20 +108,21 @@ static void pass_on(struct hm_node *node, const struct hm_join *join)
 }
 
 /* Returns true if the joiner is already a member with the same name, address and allowed roles. */
-static bool is_as_known(const struct hm_node *node, const struct hm_member *asker)
+static bool is_as_known(const struct hm_node *node, const struct hm_member *requester)
 {
-    const struct hm_member *known = hm_members_find(&node->view->members, &asker->id);
+    const struct hm_member *known = hm_members_find(&node->view->members, &requester->id);
     struct hm_role_set roles;
     struct hm_member allowed;
-    if (hm_authorization_restrict(node->view, asker, &roles, &allowed)) {
-        asker = &allowed;
+    if (hm_authorization_restrict(node->view, requester, &roles, &allowed)) {
+        requester = &allowed;
     }
-    bool is_unchanged =
-        known && known->boot <= asker->boot && hm_addr_equal(&known->addr, &asker->addr) &&
-        hm_name_equal(&known->name, &asker->name) && known->roles_count == asker->roles_count &&
-        known->feature == asker->feature && known->feeds == asker->feeds;
+    bool is_unchanged = known && known->boot <= requester->boot &&
+                        hm_addr_equal(&known->addr, &requester->addr) &&
+                        hm_name_equal(&known->name, &requester->name) &&
+                        known->roles_count == requester->roles_count &&
+                        known->feature == requester->feature && known->feeds == requester->feeds;
     for (uint32_t i = 0; is_unchanged && i < known->roles_count; i++) {
-        is_unchanged = hm_name_equal(&known->roles[i].name, &asker->roles[i].name);
+        is_unchanged = hm_name_equal(&known->roles[i].name, &requester->roles[i].name);
     }
     return is_unchanged;
 }
@@ -262,10 +263,10 @@ void hm_join_requests_on_reached(struct hm_node *node, const struct hm_sender *s
                                  const struct hm_message *message)
 {
     struct hm_join_requests *joins = node->join_requests;
-    if (!hm_node_is_leader(node) && !hm_id_is_none(&joins->asker.id)) {
+    if (!hm_node_is_leader(node) && !hm_id_is_none(&joins->requester.id)) {
         struct hm_message witness = HM_MSG(witness, .call = message->reached.call,
                                            .joiner = sender->peer.id, .addr = sender->peer.addr);
-        hm_io_queue_send(node, &joins->asker, &witness);
+        hm_io_queue_send(node, &joins->requester, &witness);
     }
     for (size_t i = 0; i < joins->count && hm_node_is_leader(node); i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
@@ -295,7 +296,7 @@ void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *s
             return;
         }
         struct hm_message question = HM_MSG(reach_datagram, .call = witness->call);
-        joins->asker = sender->peer;
+        joins->requester = sender->peer;
         hm_io_queue_send(node, &(struct hm_peer){witness->joiner, witness->addr}, &question);
         return;
     }
@@ -310,14 +311,14 @@ void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *s
     }
 }
 
-void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender *sender,
-                                    const struct hm_message *message)
+void hm_join_requests_on_moved_reply(struct hm_node *node, const struct hm_sender *sender,
+                                     const struct hm_message *message)
 {
     struct hm_join_requests *joins = node->join_requests;
     if (hm_id_equal(&sender->peer.id, &node->id)) {
         struct hm_former_address *former = &node->join_requests->former;
-        if (former->call && former->call == message->moved_tell.call) {
-            former->moved = message->moved_tell.same;
+        if (former->call && former->call == message->moved_reply.call) {
+            former->moved = message->moved_reply.same;
             former->is_taken = !former->moved;
             node->upward->asks(node, NULL);
         }
@@ -326,11 +327,11 @@ void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender
     /* The response `same` does not confirm a move, because anyone who knows the join's call id
      * could forge it. The joiner waits until no other process has responded for SILENT_MS
      * (clone_detection.c). */
-    bool is_other = !message->moved_tell.same && hm_node_is_leader(node);
+    bool is_other = !message->moved_reply.same && hm_node_is_leader(node);
     for (size_t i = 0; i < joins->count && is_other; i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
         if (!hm_id_equal(&waiting->peer.id, &sender->peer.id) || waiting->reached ||
-            waiting->former.call != message->moved_tell.call) {
+            waiting->former.call != message->moved_reply.call) {
             continue;
         }
         if (!hm_clone_detection_is_proved(node, &waiting->former)) {
@@ -395,13 +396,13 @@ static void let_wait(struct hm_node *node, const struct hm_sender *sender,
     if (waiting->reach.until == 0) { /* the test has not started yet */
         waiting->reach.returns = join->cluster == node->cluster && joins->count <= RETURNS_MAX;
     }
-    waiting->asked_at = node->now;
+    waiting->requested_at = node->now;
     waiting->join = hm_buf_view(&bytes); /* owned by `waiting` from here on */
     waiting->peer.addr = join->member.addr;
     waiting->call = join->call;
     waiting->signer = sender->key;
     /* Resend the TCP probe, which may have been lost with a connection. */
-    waiting->reach.asked = false;
+    waiting->reach.requested = false;
     waiting->is_probed = must_be_reached(node, &join->member);
     if (!waiting->reached && (!try_joiner(node, waiting) || !waiting->reached)) {
         return;
@@ -554,7 +555,8 @@ void hm_join_requests_rest(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
     HM_FILTER(joins->items, joins->count, waiting,
-              node->now < waiting->asked_at + KEPT_MS || (hm_bytes_free(waiting->join), false));
+              node->now < waiting->requested_at + RETENTION_MS ||
+                  (hm_bytes_free(waiting->join), false));
     HM_EACH(joins->items, joins->count, waiting) {
         waiting->batch = 0;
     }
@@ -598,11 +600,11 @@ static hm_ms joins_deadline(const struct hm_node *node)
 
 /* Asks a node whose join was forwarded to send the join directly to this node. The request goes
  * to both the address in the log and the new address. */
-static void ask_joiner(struct hm_node *node, const struct hm_join *join)
+static void request_direct_join(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_peer known;
     const struct hm_peer joiner = {join->member.id, join->member.addr};
-    struct hm_message question = HM_MSG(moved_ask, .call = join->call);
+    struct hm_message question = HM_MSG(moved_query, .call = join->call);
     if (hm_peers_find(node, &joiner.id, &known) && !hm_addr_equal(&known.addr, &joiner.addr)) {
         hm_io_queue_send(node, &known, &question);
     }
@@ -621,7 +623,7 @@ static void judge_key(struct hm_node *node, const struct hm_sender *sender,
     enum hm_status status;
     if (!hm_id_equal(from, &join->member.id) || hm_id_is_none(&sender->key)) {
         if (join->hops) {
-            ask_joiner(node, join);
+            request_direct_join(node, join);
         }
     } else if ((status = hm_key_commands_admit(node, sender, &join->member, &why)) != HM_OK) {
         if (status == HM_EXISTS) {
@@ -645,7 +647,7 @@ static void answer_unchanged(struct hm_node *node, const struct hm_sender *sende
         &join->member, hm_members_find(&node->view->members, &join->member.id), &lacking);
     if (node->is_control && join->hops && !hm_trust_is_control(node, &sender->key)) {
         /* The forwarding node could have altered the roles whose members the join requests. */
-        ask_joiner(node, join);
+        request_direct_join(node, join);
         return;
     }
     if (node->carries_state) {
@@ -705,7 +707,7 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
          * would then skip them. */
         bool is_doubted = !hm_sender_is_signed(request->sender);
         struct hm_join unchanged = *join;
-        unchanged.told = is_doubted ? (struct hm_place){0} : join->told;
+        unchanged.reported = is_doubted ? (struct hm_feed_position){0} : join->reported;
         if (is_doubted && node->is_control) {
             refuse_join(node, join, HM_NOT_READY,
                         "has a different key for this node ID: restore the node's original "
@@ -739,7 +741,7 @@ struct hm_former_address *hm_join_requests_former_address(struct hm_node *node)
     return &node->join_requests->former;
 }
 
-const struct hm_subsystem hm_part_join_requests = {
+const struct hm_subsystem hm_subsystem_join_requests = {
     .refused = note_refused,
     .size = sizeof(struct hm_join_requests),
     .init = init_joins,

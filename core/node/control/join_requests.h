@@ -13,8 +13,8 @@ void hm_join_requests_on_reached(struct hm_node *node, const struct hm_sender *s
                                  const struct hm_message *message);
 /* Handles the response from the process at a joining node's old address; see
  * failure_handling/clone_detection.c. */
-void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender *sender,
-                                    const struct hm_message *message);
+void hm_join_requests_on_moved_reply(struct hm_node *node, const struct hm_sender *sender,
+                                     const struct hm_message *message);
 /* Handles the message `witness`. On the leader, the message reports that a member can reach a
  * joining node. On any other node, it is the leader's request to probe that joining node. */
 void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *sender,
@@ -42,5 +42,6 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
                         const char *reason);
 
 /* Returns the state of the check whether this node, as the only voter, is a clone of a node at its
- * old address. The caller runs the check; hm_join_requests_on_moved_tell() records the response. */
+ * old address. The caller runs the check; hm_join_requests_on_moved_reply() records the response.
+ */
 struct hm_former_address *hm_join_requests_former_address(struct hm_node *node);

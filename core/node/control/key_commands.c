@@ -11,7 +11,7 @@
 
 /* ---- joining nodes ---- */
 
-static bool propose(struct hm_node *node, const struct hm_message *request)
+static bool propose_request(struct hm_node *node, const struct hm_message *request)
 {
     HM_LOCAL(hm_buf, body);
     hm_message_encode(&body, request);
@@ -37,47 +37,47 @@ static enum hm_status classify_refusal(const struct hm_node *node, const struct 
 static enum hm_status propose_admission(struct hm_node *node, const struct hm_sender *sender,
                                         const struct hm_member *joiner, struct hm_buf *why)
 {
-    const struct hm_letter *letter = sender->letter;
+    const struct hm_endorsement *endorsement = sender->endorsement;
     struct hm_outcome refusal = {.status = HM_OK};
-    if (!letter || !hm_id_equal(&letter->key, &sender->key) ||
-        !hm_id_fits(&joiner->id, &letter->key)) {
+    if (!endorsement || !hm_id_equal(&endorsement->key, &sender->key) ||
+        !hm_id_fits(&joiner->id, &endorsement->key)) {
         return HM_REMOVED;
     }
-    if (!hm_endorsement_is_authentic(letter, &node->config.roots)) {
+    if (!hm_endorsement_is_authentic(endorsement, &node->config.roots)) {
         hm_buf_append_text(why, "its token was not signed by the root key of this cluster");
         return HM_REMOVED;
     }
-    struct hm_message request = HM_MSG(request_admit, *letter, *joiner);
+    struct hm_message request = HM_MSG(request_admit, *endorsement, *joiner);
     if (hm_state_refuses_admit(node->control.state, &request.request_admit,
                                hm_participant_time(node->control.log, node->now), &refusal)) {
         hm_buf_append_text(why, refusal.reason);
         return classify_refusal(node, joiner, refusal.status);
     }
-    return propose(node, &request) ? HM_OK : HM_BUSY;
+    return propose_request(node, &request) ? HM_OK : HM_BUSY;
 }
 
 enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sender *sender,
                                      const struct hm_member *joiner, struct hm_buf *why)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit = {0};
-    bool is_known = hm_authorization_of_key(node->view, &joiner->id, &arena, &permit);
-    if (permit.revoked) {
+    struct hm_authorization authorization = {0};
+    bool is_known = hm_authorization_of_key(node->view, &joiner->id, &arena, &authorization);
+    if (authorization.revoked) {
         return HM_CONFLICT;
     }
     if (!is_known) {
         return propose_admission(node, sender, joiner, why);
     }
-    if (!hm_name_equal_nocase(&permit.name, &joiner->name)) {
-        hm_buf_printf(why, "the key of this node is bound to the name %s", permit.name.text);
+    if (!hm_name_equal_nocase(&authorization.name, &joiner->name)) {
+        hm_buf_printf(why, "the key of this node is bound to the name %s", authorization.name.text);
         return HM_BAD_CONFIG;
     }
     /* A token never adds roles to an authorized key, but the root key does. */
     struct hm_role_set wanted = hm_authorization_wanted(joiner);
-    if (sender->letter && sender->letter->kind == HM_ENDORSEMENT_ROOT &&
-        !hm_authorization_allows(&permit, "control") &&
+    if (sender->endorsement && sender->endorsement->kind == HM_ENDORSEMENT_ROOT &&
+        !hm_authorization_allows(&authorization, "control") &&
         HM_FIND(wanted.items, wanted.count, role,
-                !hm_authorization_allows(&permit, role->name.text))) {
+                !hm_authorization_allows(&authorization, role->name.text))) {
         (void)propose_admission(node, sender, joiner, why);
     }
     return HM_OK;

@@ -25,9 +25,9 @@ static struct hm_peer peer_at(const struct hm_members *members, uint32_t number)
     return (struct hm_peer){member->id, member->addr};
 }
 
-static size_t observers(void *context, const struct hm_id *target,
-                        bool (*is_live)(void *live_context, const struct hm_id *id),
-                        void *live_context, struct hm_peer *out, size_t most)
+static size_t list_observers(void *context, const struct hm_id *target,
+                             bool (*is_live)(void *live_context, const struct hm_id *id),
+                             void *live_context, struct hm_peer *out, size_t most)
 {
     const struct hm_node *node = context;
     const struct hm_members *members = &node->view->members;
@@ -40,12 +40,12 @@ static size_t observers(void *context, const struct hm_id *target,
     return count;
 }
 
-static size_t controls(void *context, struct hm_peer *out, size_t most)
+static size_t list_control_nodes(void *context, struct hm_peer *out, size_t most)
 {
     return hm_peers_with_role(context, "control", out, most < CONTROLS_MAX ? most : CONTROLS_MAX);
 }
 
-static bool member(void *context, const struct hm_id *id, struct hm_peer *out)
+static bool find_member(void *context, const struct hm_id *id, struct hm_peer *out)
 {
     const struct hm_node *node = context;
     const struct hm_member *found = hm_members_find(&node->view->members, id);
@@ -61,27 +61,28 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_node *node = context;
-    struct hm_permit permit = {0};
+    struct hm_authorization authorization = {0};
     struct hm_id key = hm_key_id_in(id);
     if (hm_trust_is_control(node, &key) ||
-        !hm_authorization_of_key(node->view, id, &arena, &permit)) {
+        !hm_authorization_of_key(node->view, id, &arena, &authorization)) {
         return false;
     }
-    *out = permit.token ? (struct hm_id){{0}} : key;
-    memcpy(out->bytes, &permit.token, sizeof permit.token); /* a key id begins with zeros */
+    *out = authorization.token ? (struct hm_id){{0}} : key;
+    memcpy(out->bytes, &authorization.token,
+           sizeof authorization.token); /* a key id begins with zeros */
     return true;
 }
 
 static void start_failures(struct hm_node *node)
 {
-    node->failures->started_at = node->now;
-    hm_failure_decision_init(&node->failures->decision,
+    node->member_removal->started_at = node->now;
+    hm_failure_decision_init(&node->member_removal->decision,
                              &(struct hm_failure_decision_config){.self = node->id,
                                                                   .gone_max = BATCH_MAX,
                                                                   .context = node,
-                                                                  .observers = observers,
-                                                                  .controls = controls,
-                                                                  .member = member,
+                                                                  .observers = list_observers,
+                                                                  .controls = list_control_nodes,
+                                                                  .member = find_member,
                                                                   .family = find_family});
 }
 
@@ -167,7 +168,7 @@ static bool is_of_laggard(const struct hm_node *node, const struct hm_report *re
  * its machine is unresponsive. */
 static bool may_have_stopped(struct hm_node *node, const struct hm_report *report)
 {
-    struct hm_failures *failures = node->failures;
+    struct hm_member_removal *failures = node->member_removal;
     hm_ms end = failures->started_at + node->config.restart_grace_ms;
     if (!report->gone || report->incarnation != 0 || node->now >= end ||
         hm_failure_decision_was_seen(&failures->decision, &report->target)) {
@@ -206,14 +207,14 @@ void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *s
             &node->swim, node->now, &(struct hm_peer){.id = report.target},
             &HM_MSG(alive, .target = report.target, .incarnation = report.incarnation));
     }
-    hm_failure_decision_input(&node->failures->decision, node->now, &sender->peer, message);
+    hm_failure_decision_input(&node->member_removal->decision, node->now, &sender->peer, message);
 }
 
 /* Sends the engine's queries to the observers, and proposes the removals that the engine has
  * decided. */
 static void pump_failures(struct hm_node *node)
 {
-    struct hm_failure_decision *decision = &node->failures->decision;
+    struct hm_failure_decision *decision = &node->member_removal->decision;
     struct hm_effect effect;
     while (hm_io_queue_send_effects(node, &decision->outbox, &effect)) {
     }
@@ -236,11 +237,11 @@ static void pump_failures(struct hm_node *node)
 /* There can be thousands of reserved virtual hosts, so they are checked less often. */
 static bool is_reservation_due(struct hm_node *node, uint64_t time_ms)
 {
-    if (node->now < node->failures->reserved_at) {
+    if (node->now < node->member_removal->reserved_at) {
         return false;
     }
     bool due = hm_view_reserved_until(node->view) <= time_ms;
-    node->failures->reserved_at = due ? node->now : node->now + RESERVED_EVERY_MS;
+    node->member_removal->reserved_at = due ? node->now : node->now + RESERVED_EVERY_MS;
     return due;
 }
 
@@ -257,20 +258,20 @@ bool hm_member_removal_holds_brake(const struct hm_node *node)
 
 /* Proposes the release of hosts whose removal brake has expired, and of expired virtual host
  * reservations. */
-static void release_kept(struct hm_node *node)
+static void release_braked_hosts(struct hm_node *node)
 {
     struct hm_control *control = &node->control;
     struct hm_id host = {{0}};
     struct hm_braked braked;
     if (hm_member_removal_holds_brake(node)) {
-        node->failures->release_at = node->now + node->config.removal_brake_ms;
+        node->member_removal->release_at = node->now + node->config.removal_brake_ms;
     }
-    if (node->now < node->failures->release_at) {
+    if (node->now < node->member_removal->release_at) {
         return;
     }
     uint64_t time_ms = hm_participant_time(control->log, node->now);
     bool due = is_reservation_due(node, time_ms);
-    node->failures->release_at = node->now + RELEASE_EVERY_MS;
+    node->member_removal->release_at = node->now + RELEASE_EVERY_MS;
     while (!due && hm_view_next_braked(node->view, &host, &braked)) {
         due = time_ms >= braked.until_ms;
     }
@@ -285,32 +286,32 @@ static void release_kept(struct hm_node *node)
 
 static void tick_failures(struct hm_node *node)
 {
-    hm_failure_decision_tick(&node->failures->decision, node->now);
-    release_kept(node);
+    hm_failure_decision_tick(&node->member_removal->decision, node->now);
+    release_braked_hosts(node);
 }
 
 static hm_ms failures_deadline(const struct hm_node *node)
 {
-    return hm_failure_decision_deadline(&node->failures->decision);
+    return hm_failure_decision_deadline(&node->member_removal->decision);
 }
 
 static void free_failures(struct hm_node *node)
 {
-    hm_failure_decision_fini(&node->failures->decision);
+    hm_failure_decision_fini(&node->member_removal->decision);
 }
 
 void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id)
 {
-    hm_failure_decision_forget(&node->failures->decision, id);
+    hm_failure_decision_forget(&node->member_removal->decision, id);
 }
 
 void hm_member_removal_clear_reports(struct hm_node *node)
 {
-    hm_failure_decision_clear(&node->failures->decision);
+    hm_failure_decision_clear(&node->member_removal->decision);
 }
 
-const struct hm_subsystem hm_part_failures = {
-    .size = sizeof(struct hm_failures),
+const struct hm_subsystem hm_subsystem_member_removal = {
+    .size = sizeof(struct hm_member_removal),
     .start = start_failures,
     .needs = HM_NEEDS_LEAD,
     .tick = tick_failures,

@@ -15,9 +15,9 @@
 
 #include <stdio.h>
 
-#define HOPS_MAX         4u
-#define VOTERS_ANSWER_MS 1000u /* 20 heartbeats */
-#define REMOVAL_KEPT_MS  5000u /* the request is retried within 2 s */
+#define HOPS_MAX             4u
+#define VOTERS_ANSWER_MS     1000u /* 20 heartbeats */
+#define REMOVAL_RETENTION_MS 5000u /* the request is retried within 2 s */
 /* Limits for uncommitted requests, per key and in total. Above a limit, only control nodes may
  * submit. A flood would delay heartbeats, and also the `revoke` that is meant to stop the flood. */
 #define PENDING_OF_KEY_MAX 128u
@@ -27,7 +27,7 @@
 struct removal {
     struct hm_id session;
     uint64_t seq;
-    hm_ms asked_at;
+    hm_ms requested_at;
     struct hm_other_voters others; /* the latest tally; `count` never drops below its first value */
     struct hm_id passed;           /* the voter, once the request has been allowed into the log */
 };
@@ -148,8 +148,8 @@ static bool pass_on(struct hm_node *node, const struct hm_message *submit)
  * gets the duration of the removal brake, which only the leader's configuration determines. A write
  * and a revocation get what the leader's modules declare. A request_shown_token is reduced to the
  * request_enroll that it contains. */
-static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes request,
-                                struct hm_buf *completed)
+static struct hm_bytes complete_request(const struct hm_node *node, struct hm_bytes request,
+                                        struct hm_buf *completed)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -192,12 +192,12 @@ static bool refuses_unsigned_use(struct hm_message *request, struct hm_arena *ar
 /* A plain host may not take over the virtual hosts of an offline machine, or an attacker could
  * capture them at every restart. It also may not request the virtual hosts of a running machine,
  * whose failure may be about to be committed. */
-static bool refuses_take(struct hm_node *node, const struct hm_id *asker,
-                         const struct hm_request_take *take, struct hm_outcome *out)
+static bool refuses_takeover(struct hm_node *node, const struct hm_id *requester,
+                             const struct hm_request_takeover *take, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, why);
     struct hm_vacant_vhost reserved;
-    if (hm_permissions_command(node, asker, "control", &why)) {
+    if (hm_permissions_command(node, requester, "control", &why)) {
         return false;
     }
     if (HM_FIND(take->claims, take->claims_count, one,
@@ -208,14 +208,14 @@ static bool refuses_take(struct hm_node *node, const struct hm_id *asker,
                  hm_buf_text(&why));
         return true;
     }
-    return hm_state_refuses_take(node->control.state, take, out);
+    return hm_state_refuses_takeover(node->control.state, take, out);
 }
 
 static struct removal *find_removal(struct hm_node *node, const struct hm_submit *submit)
 {
     struct hm_proposals *proposals = node->proposals;
     HM_FILTER(proposals->removals, proposals->removal_count, one,
-              node->now < one->asked_at + REMOVAL_KEPT_MS);
+              node->now < one->requested_at + REMOVAL_RETENTION_MS);
     struct removal *found =
         HM_FIND(proposals->removals, proposals->removal_count, one,
                 one->seq == submit->seq && hm_id_equal(&one->session, &submit->session));
@@ -278,24 +278,24 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
         return true;
     }
     struct hm_other_voters others =
-        hm_peers_other_voters(node, &voter->id, leaves, removal->asked_at);
+        hm_peers_other_voters(node, &voter->id, leaves, removal->requested_at);
     others.count = hm_max(others.count, removal->others.count);
     others.missing = others.missing.size ? others.missing : removal->others.missing;
     removal->others = others;
     if (hm_peers_lack_quorum(&others, leaves, out) &&
-        node->now < removal->asked_at + VOTERS_ANSWER_MS) {
+        node->now < removal->requested_at + VOTERS_ANSWER_MS) {
         out->status = HM_BUSY;
     }
     removal->passed = out->status == HM_OK ? voter->id : removal->passed;
     return out->status != HM_OK;
 }
 
-static bool has_too_many_pending(const struct hm_node *node, const struct hm_id *asker)
+static bool has_too_many_pending(const struct hm_node *node, const struct hm_id *requester)
 {
     const struct hm_proposals *proposals = node->proposals;
     size_t count = proposals->pending_count;
-    struct hm_id key = hm_key_id_in(asker);
-    return count >= PENDING_OF_KEY_MAX && !hm_peers_is_control(node, asker) &&
+    struct hm_id key = hm_key_id_in(requester);
+    return count >= PENDING_OF_KEY_MAX && !hm_peers_is_control(node, requester) &&
            (count >= PENDING_OF_ALL_MAX ||
             HM_SUM(proposals->pending, count, one, hm_id_fits(&one->session, &key)) >=
                 PENDING_OF_KEY_MAX);
@@ -313,18 +313,18 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         hm_message_decode_first(submit->request, &arena, &message) != HM_OK) {
         return false;
     }
-    if (message.kind == HM_MSG_request_take &&
-        refuses_take(node, &submit->session, &message.request_take, out)) {
+    if (message.kind == HM_MSG_request_takeover &&
+        refuses_takeover(node, &submit->session, &message.request_takeover, out)) {
         return true;
     }
     if (refuses_removal(node, submit, &message, out)) {
         return true;
     }
-    struct hm_member asker = {.id = submit->session};
+    struct hm_member requester = {.id = submit->session};
     struct hm_role_set roles;
     bool knows_log = hm_generation_knows_log(node);
-    if (!hm_id_equal(&asker.id, &node->id) &&
-        !hm_authorization_restrict(node->view, &asker, &roles, &asker)) {
+    if (!hm_id_equal(&requester.id, &node->id) &&
+        !hm_authorization_restrict(node->view, &requester, &roles, &requester)) {
         out->status = knows_log ? HM_REMOVED : HM_BUSY; /* the permit may not be applied yet */
         return true;
     }
@@ -354,8 +354,9 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
 
 /* Sends a rejection. A denied write gets a message `answer`, which makes the writer retry,
  * because the writer may just have been granted the required role. */
-static void refuse(struct hm_node *node, const struct hm_peer *to, const struct hm_submit *submit,
-                   enum hm_status status, const char *reason)
+static void reject_request(struct hm_node *node, const struct hm_peer *to,
+                           const struct hm_submit *submit, enum hm_status status,
+                           const char *reason)
 {
     struct hm_reader in = hm_reader_of(submit->request);
     struct hm_message message = HM_MSG(submitted, .call = submit->call, .status = (uint16_t)status,
@@ -411,8 +412,9 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
         }
     } else if (status == HM_OK) {
         HM_LOCAL(hm_buf, completed);
-        status = hm_proposals_propose(node, &submit->session, submit->seq,
-                                      complete(node, submit->request, &completed), &pending);
+        status =
+            hm_proposals_propose(node, &submit->session, submit->seq,
+                                 complete_request(node, submit->request, &completed), &pending);
         /* HM_FULL here means a full proposal queue, which is temporary. */
         status = status == HM_FULL ? HM_BUSY : status;
     }
@@ -424,8 +426,8 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
     if (hm_id_equal(&request->from, &submit->session) ||
         hm_permissions_is_control(node, &request->from)) {
         status = status == HM_NOT_LEADER ? HM_NO_QUORUM : status;
-        refuse(node, &(struct hm_peer){submit->session, pending.joiner.addr}, submit, status,
-               refusal.reason[0] ? refusal.reason : hm_status_text(status));
+        reject_request(node, &(struct hm_peer){submit->session, pending.joiner.addr}, submit,
+                       status, refusal.reason[0] ? refusal.reason : hm_status_text(status));
     }
 }
 
@@ -435,7 +437,7 @@ static void free_proposals(struct hm_node *node)
     hm_free(node->proposals->removals);
 }
 
-const struct hm_subsystem hm_part_proposals = {
+const struct hm_subsystem hm_subsystem_proposals = {
     .size = sizeof(struct hm_proposals),
     .fini = free_proposals,
 };

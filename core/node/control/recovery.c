@@ -20,20 +20,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TELL_EVERY_MS 2000u
-#define LAPSE_MS      3000u   /* a shorter loss of quorum is treated as an election */
-#define SETTLED_MS    5000u   /* a quorum that has lasted longer does not yield to a claim */
-#define ALONE_MS      10000u  /* after this long without a quorum, any claim is accepted */
-#define CLAIM_MS      600000u /* how long the last claim is shown in the status */
-#define LEADER_MS     3000u   /* the same for a leader's claim, which is repeated */
-#define STRAY_MS      60000u  /* the same for the report of a stray member */
+#define ANNOUNCE_INTERVAL_MS 2000u
+#define LAPSE_MS             3000u   /* a shorter loss of quorum is treated as an election */
+#define SETTLED_MS           5000u   /* a quorum that has lasted longer does not yield to a claim */
+#define ALONE_MS             10000u  /* after this long without a quorum, any claim is accepted */
+#define CLAIM_MS             600000u /* how long the last claim is shown in the status */
+#define LEADER_MS            3000u   /* the same for a leader's claim, which is repeated */
+#define STRAY_MS             60000u  /* the same for the report of a stray member */
 /* One recovery reconnects a stray member that is at most this many recoveries ahead. */
 #define STRAYS_MAX   16u
 #define CLAIM_LOG_MS 60000u
 
 /* A zeroed struct is a valid initial state. */
 struct hm_recovery {
-    hm_ms tell_at;       /* when to notify the nodes of the old generation again */
+    hm_ms announce_at;   /* when to notify the nodes of the old generation again */
     uint64_t token;      /* the command whose recovery is not durable yet; 0: none */
     uint64_t index;      /* Raft index of the recovery's last entry in the event log */
     struct hm_buf reply; /* the encoded response to that command */
@@ -66,7 +66,7 @@ static void keep_fence(struct hm_node *node, uint64_t generation)
     HM_LOCAL(hm_buf, bytes);
     node->generation_seen = generation;
     hm_message_encode(&bytes, &HM_MSG(fenced_by, .generation = generation));
-    hm_data_keep_file(node, HM_NODE_FENCED_FILE, hm_buf_view(&bytes));
+    hm_data_save_file(node, HM_NODE_FENCED_FILE, hm_buf_view(&bytes));
 }
 
 /* A corrupt file also fences the node, because the node was fenced or was about to be fenced. */
@@ -78,7 +78,7 @@ void hm_recovery_recall_fence(struct hm_node *node, struct hm_bytes content)
     node->generation_seen = read ? message.fenced_by.generation : 1;
 }
 
-static void fence(struct hm_node *node, uint64_t generation)
+static void fence_node(struct hm_node *node, uint64_t generation)
 {
     if (node->phase == HM_PHASE_FENCED) {
         return;
@@ -235,13 +235,13 @@ void hm_recovery_meet_generation(struct hm_node *node, const struct hm_sender *s
     /* If two nodes were recovered independently, either both are fenced or both continue. The
      * operator must decide which node prevails. */
     if (is_left_behind(node, sender)) {
-        fence(node, generation);
+        fence_node(node, generation);
     } else {
         note_claim(node, sender, generation, CLAIM_MS);
     }
 }
 
-static void tell_address(struct hm_node *node, const struct hm_addr *addr)
+static void notify_address(struct hm_node *node, const struct hm_addr *addr)
 {
     if (!hm_addr_is_none(addr) && !hm_addr_equal(addr, &node->config.addr) &&
         !hm_members_find_addr(&node->view->members, addr)) {
@@ -253,22 +253,22 @@ static void tell_address(struct hm_node *node, const struct hm_addr *addr)
 /* On the leader of a recovered control plane, notifies the excluded control nodes and the
  * addresses under `join`, except for addresses of members. Those nodes send nothing to the new
  * generation, and do not know any of its members if it started on another machine. */
-static void tell_generation(struct hm_node *node)
+static void notify_generation(struct hm_node *node)
 {
     struct hm_left_behind left[HM_RAFT_VOTERS_MAX];
-    if (node->generation_durable == 0 || node->now < node->recovery->tell_at) {
+    if (node->generation_durable == 0 || node->now < node->recovery->announce_at) {
         return;
     }
-    node->recovery->tell_at = node->now + TELL_EVERY_MS;
+    node->recovery->announce_at = node->now + ANNOUNCE_INTERVAL_MS;
     size_t count = hm_lost_voters_left_behind(node, left);
     HM_EACH(left, count, one) {
-        tell_address(node, &one->addr);
+        notify_address(node, &one->addr);
     }
     HM_EACH(node->recovery->former, node->recovery->former_count, addr) {
-        tell_address(node, addr);
+        notify_address(node, addr);
     }
     HM_EACH(node->config.join, node->config.join_count, addr) {
-        tell_address(node, addr);
+        notify_address(node, addr);
     }
 }
 
@@ -406,7 +406,7 @@ void hm_recovery_report_generation(struct hm_node *node)
 {
     if (node->generation_durable != node->generation &&
         hm_raft_commit(node->control.raft) >= node->recovery->index) {
-        hm_generation_take(node, node->generation);
+        hm_generation_adopt(node, node->generation);
     }
 }
 
@@ -506,7 +506,7 @@ void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *reques
     hm_incoming_answer_status(node, request->token, HM_OK, "%s is restarting to rejoin the cluster",
                               node->config.name.text);
     if (claim) {
-        hm_data_keep_way(node, &claim->by);
+        hm_data_save_way(node, &claim->by);
     }
     hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now, "rejoins");
 }
@@ -515,7 +515,7 @@ static void tick_recovery(struct hm_node *node)
 {
     note_quorum(node);
     if (hm_raft_role(node->control.raft) == HM_RAFT_LEADER) {
-        tell_generation(node);
+        notify_generation(node);
     }
 }
 
@@ -524,7 +524,7 @@ static void free_recovery(struct hm_node *node)
     hm_buf_fini(&node->recovery->reply);
 }
 
-const struct hm_subsystem hm_part_recovery = {
+const struct hm_subsystem hm_subsystem_recovery = {
     .size = sizeof(struct hm_recovery),
     .needs = HM_NEEDS_LOG,
     .tick = tick_recovery,

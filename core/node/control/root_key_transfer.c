@@ -58,7 +58,7 @@ void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_sender 
     }
     hm_trust_set_root_key(node, &root);
     hm_root_key_format(&root, text);
-    hm_data_keep_file(node, HM_NODE_ROOT_KEY_FILE, hm_bytes_of_text(text));
+    hm_data_save_file(node, HM_NODE_ROOT_KEY_FILE, hm_bytes_of_text(text));
     hm_wipe(text, sizeof text);
     hm_io_queue_log(node, HM_LOG_INFO, "root key received", "from=%s",
                     HM_ADDR_TEXT(&sender->peer.addr));

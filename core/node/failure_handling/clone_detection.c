@@ -9,8 +9,8 @@
 
 #include <stdio.h>
 
-#define ASK_GAP_MS 200u
-#define SILENT_MS  1000u /* the time that it takes to declare an unresponsive member failed */
+#define QUERY_GAP_MS 200u
+#define SILENT_MS    1000u /* the time that it takes to declare an unresponsive member failed */
 
 bool hm_clone_detection_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
                                    uint64_t call, struct hm_former_address *place)
@@ -28,9 +28,9 @@ bool hm_clone_detection_is_allowed(struct hm_node *node, const struct hm_peer *j
     if (node->now >= place->next_at) {
         struct hm_peer former = {member->id, member->addr};
         place->call = place->is_claimed ? place->call : call;
-        struct hm_message question = HM_MSG(moved_ask, .call = place->call);
-        place->next_at = node->now + ASK_GAP_MS;
-        hm_io_queue_send(node, &former, &question);
+        struct hm_message request = HM_MSG(moved_query, .call = place->call);
+        place->next_at = node->now + QUERY_GAP_MS;
+        hm_io_queue_send(node, &former, &request);
     }
     return false;
 }

@@ -82,10 +82,11 @@ bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size);
  * digest contains the effects of all other events, but user events exist only in the log. */
 
 /* Finds the user events between two positions of feed `members`. Only control nodes retain past
- * events, so other nodes find nothing. If `told` is zero, the roles have just started and have
+ * events, so other nodes find nothing. If `reported` is zero, the roles have just started and have
  * missed nothing. The list is allocated in `arena`, and the event bodies belong to the state. */
-void hm_missed_events_find(const struct hm_node *node, struct hm_place told, struct hm_place now,
-                           struct hm_arena *arena, struct hm_missed *out);
+void hm_missed_events_find(const struct hm_node *node, struct hm_feed_position reported,
+                           struct hm_feed_position now, struct hm_arena *arena,
+                           struct hm_missed *out);
 /* Delivers the missed events to this node's roles. */
 void hm_missed_events_deliver(struct hm_node *node, const struct hm_missed *missed);
 

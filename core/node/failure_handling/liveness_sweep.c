@@ -19,7 +19,7 @@ struct hm_roll_entry {
 };
 
 /* A zeroed struct means that no sweep is in progress. */
-struct hm_roll_call {
+struct hm_liveness_sweep {
     struct hm_roll_entry *entries;
     size_t count;
     size_t missing; /* members that have not responded in this generation yet */
@@ -32,7 +32,7 @@ struct hm_roll_call {
 
 static struct hm_roll_entry *find_entry(const struct hm_node *node, const struct hm_id *id)
 {
-    const struct hm_roll_call *roll = node->roll_call;
+    const struct hm_liveness_sweep *roll = node->liveness_sweep;
     uint32_t at = HM_INDEX_FIND(&roll->by_id, hm_hash_id(0, id), slot,
                                 hm_id_equal(&roll->entries[slot].id, id));
     return at == HM_INDEX_END ? NULL : &roll->entries[at];
@@ -40,24 +40,24 @@ static struct hm_roll_entry *find_entry(const struct hm_node *node, const struct
 
 static void end_roll(struct hm_node *node)
 {
-    struct hm_roll_call *roll = node->roll_call;
+    struct hm_liveness_sweep *roll = node->liveness_sweep;
     hm_free(roll->entries);
     hm_index_fini(&roll->by_id);
-    *roll = (struct hm_roll_call){.term = roll->term};
+    *roll = (struct hm_liveness_sweep){.term = roll->term};
 }
 
-static void strike(struct hm_node *node, struct hm_roll_entry *entry)
+static void remove_entry(struct hm_node *node, struct hm_roll_entry *entry)
 {
-    node->roll_call->missing -= !entry->follows;
+    node->liveness_sweep->missing -= !entry->follows;
     entry->follows = true;
-    if (node->roll_call->missing == 0) {
+    if (node->liveness_sweep->missing == 0) {
         end_roll(node);
     }
 }
 
 static void begin_roll(struct hm_node *node)
 {
-    struct hm_roll_call *roll = node->roll_call;
+    struct hm_liveness_sweep *roll = node->liveness_sweep;
     const struct hm_members *members = &node->view->members;
     /* Only the survivor of the recovery grants a grace period. A later leader repeats the sweep
      * for members that have not followed, but accepts failure reports about them. */
@@ -85,7 +85,7 @@ static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, &entry->id);
     if (!member) {
-        strike(node, entry);
+        remove_entry(node, entry);
         return;
     }
     struct hm_peer peer = {member->id, member->addr};
@@ -95,14 +95,14 @@ static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
 /* Pings the members in steps, to avoid thousands of simultaneous responses. */
 static void go_on(struct hm_node *node)
 {
-    struct hm_roll_call *roll = node->roll_call;
-    unsigned asked = 0;
+    struct hm_liveness_sweep *roll = node->liveness_sweep;
+    unsigned requested = 0;
     roll->next_at = node->now + STEP_MS;
-    while (roll->missing && roll->next < roll->count && asked < STEP_MOST) {
+    while (roll->missing && roll->next < roll->count && requested < STEP_MOST) {
         struct hm_roll_entry *entry = &roll->entries[roll->next++];
         if (!entry->follows) {
             call_member(node, entry);
-            asked++;
+            requested++;
         }
     }
     if (roll->missing && roll->next == roll->count) {
@@ -115,7 +115,7 @@ static void go_on(struct hm_node *node)
 
 static void tick_roll(struct hm_node *node)
 {
-    const struct hm_roll_call *roll = node->roll_call;
+    const struct hm_liveness_sweep *roll = node->liveness_sweep;
     /* The new generation is durable, and its first entry is applied. */
     bool settled = node->generation && node->generation_durable == node->generation &&
                    node->view->epoch >= node->generation >> 32;
@@ -129,14 +129,14 @@ static void tick_roll(struct hm_node *node)
 
 static hm_ms roll_deadline(const struct hm_node *node)
 {
-    return node->roll_call->missing ? node->roll_call->next_at : HM_NEVER;
+    return node->liveness_sweep->missing ? node->liveness_sweep->next_at : HM_NEVER;
 }
 
 void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id)
 {
     struct hm_roll_entry *entry = find_entry(node, id);
     if (entry) {
-        strike(node, entry);
+        remove_entry(node, entry);
     }
 }
 
@@ -165,9 +165,9 @@ bool hm_liveness_sweep_spares(const struct hm_node *node, const struct hm_id *id
     return entry && !entry->follows && node->now < entry->spared_until;
 }
 
-const struct hm_subsystem hm_part_roll_call = {
+const struct hm_subsystem hm_subsystem_liveness_sweep = {
     .refused = end_sparing,
-    .size = sizeof(struct hm_roll_call),
+    .size = sizeof(struct hm_liveness_sweep),
     .needs = HM_NEEDS_LEAD,
     .tick = tick_roll,
     .deadline = roll_deadline,

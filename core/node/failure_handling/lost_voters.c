@@ -105,7 +105,7 @@ static void describe_lost(const struct hm_voter *voter, const struct hm_member *
 
 /* Returns true if this node is the leader and the voter responds. Raft messages use streams, so
  * a firewall that drops datagrams can cause the removal of a member that keeps voting. */
-static bool is_heard(const struct hm_node *node, const struct hm_voter *voter)
+static bool is_responsive(const struct hm_node *node, const struct hm_voter *voter)
 {
     uint64_t match;
     bool heard = false;
@@ -142,15 +142,16 @@ bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size)
     for (size_t i = 0; i < count; i++) {
         struct hm_lost_voter gone = {0};
         const struct hm_member *member = hm_members_find(&node->view->members, &voters[i].id);
-        bool takes_part = hm_peers_stays_control(node, &voters[i].id);
-        grows = grows || (takes_part && !voters[i].voting);
+        bool participates = hm_peers_stays_control(node, &voters[i].id);
+        grows = grows || (participates && !voters[i].voting);
         if (!voters[i].voting ||
             (!member && hm_lost_voters_find(node, &voters[i].id, &gone) && gone.left)) {
             continue;
         }
         voting++;
-        if (!takes_part && !hm_authorization_is_revoked(node->view, &voters[i].id) && lost++ == 0) {
-            first_votes = !member && is_heard(node, &voters[i]);
+        if (!participates && !hm_authorization_is_revoked(node->view, &voters[i].id) &&
+            lost++ == 0) {
+            first_votes = !member && is_responsive(node, &voters[i]);
             without_role = member;
             describe_lost(&voters[i], member, &gone, first_votes, first, sizeof first);
         }

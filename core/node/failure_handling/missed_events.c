@@ -10,23 +10,24 @@ static bool is_user_event(const struct hm_event *event)
     return hm_get_varint(&in) == HM_MSG_user_event;
 }
 
-void hm_missed_events_find(const struct hm_node *node, struct hm_place told, struct hm_place now,
-                           struct hm_arena *arena, struct hm_missed *out)
+void hm_missed_events_find(const struct hm_node *node, struct hm_feed_position reported,
+                           struct hm_feed_position now, struct hm_arena *arena,
+                           struct hm_missed *out)
 {
     uint64_t oldest;
     uint64_t newest;
     *out = (struct hm_missed){0};
-    if (!node->control.state || told.position == 0 || !hm_feed_is_ahead(now, told)) {
+    if (!node->control.state || reported.position == 0 || !hm_feed_is_ahead(now, reported)) {
         return;
     }
     hm_state_events_held(node->control.state, &oldest, &newest);
-    /* After a recovery, `told` can refer to events that the new generation does not have. */
-    out->lost = now.position > told.position ? now.position - told.position : 0;
+    /* After a recovery, `reported` can refer to events that the new generation does not have. */
+    out->lost = now.position > reported.position ? now.position - reported.position : 0;
     out->events = hm_arena_alloc(arena, newest + 1 - oldest, sizeof *out->events);
     for (uint64_t i = oldest; i <= newest; i++) {
         const struct hm_event *event = hm_state_event(node->control.state, i);
-        struct hm_place place = {event->epoch, event->members_position};
-        if (place.position == 0 || !hm_feed_is_ahead(place, told)) {
+        struct hm_feed_position place = {event->epoch, event->members_position};
+        if (place.position == 0 || !hm_feed_is_ahead(place, reported)) {
             continue;
         }
         out->lost -= out->lost > 0;

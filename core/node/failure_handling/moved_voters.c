@@ -39,7 +39,7 @@ static const struct hm_addr *committed_address(const struct hm_node *node, const
 
 /* Forwards a join to the other nodes that have moved, so that they record the joining node's new
  * address. */
-static void introduce(struct hm_node *node, const struct hm_join *join)
+static void forward_join(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_message message = {.kind = HM_MSG_join, .join = *join};
     message.join.hops++;
@@ -54,40 +54,41 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_id *from, const struct hm_join *join)
 {
     struct hm_moved_voters *all = node->moved_voters;
-    const struct hm_member *asker = &join->member;
-    const struct hm_addr *committed = committed_address(node, &asker->id);
-    bool itself = hm_id_equal(from, &asker->id);
+    const struct hm_member *requester = &join->member;
+    const struct hm_addr *committed = committed_address(node, &requester->id);
+    bool itself = hm_id_equal(from, &requester->id);
     /* Any member may forward the join, because the voter is then asked to confirm it. */
     if (!committed || !hm_sender_is_signed(sender) ||
         (node->control.raft && hm_raft_has_quorum(node->control.raft, node->now))) {
         return;
     }
     size_t slot = 0;
-    while (slot < all->count && !hm_id_equal(&all->items[slot].id, &asker->id)) {
+    while (slot < all->count && !hm_id_equal(&all->items[slot].id, &requester->id)) {
         slot++;
     }
     if (slot == HM_RAFT_VOTERS_MAX) {
         return;
     }
-    bool is_news = slot == all->count || !hm_addr_equal(&all->items[slot].to, &asker->addr);
+    bool is_news = slot == all->count || !hm_addr_equal(&all->items[slot].to, &requester->addr);
     if (!itself) {
         /* Members forward any join, even a forged join. This query makes the voter send a join
          * directly. */
         if (is_news) {
-            hm_io_queue_send(node, &(struct hm_peer){asker->id, asker->addr},
-                             &HM_MSG(moved_ask, .call = join->call));
+            hm_io_queue_send(node, &(struct hm_peer){requester->id, requester->addr},
+                             &HM_MSG(moved_query, .call = join->call));
         }
         return;
     }
     if (is_news) {
         all->items[slot] =
-            (struct moved_voter){.id = asker->id, .from = *committed, .to = asker->addr};
+            (struct moved_voter){.id = requester->id, .from = *committed, .to = requester->addr};
     }
     all->items[slot].at = node->now;
     all->count += slot == all->count;
-    introduce(node, join);
+    forward_join(node, join);
     if (is_news) {
-        node->upward->asks(node, &asker->addr); /* the voter must learn this node's address too */
+        node->upward->asks(node,
+                           &requester->addr); /* the voter must learn this node's address too */
     }
 }
 
@@ -150,4 +151,4 @@ bool hm_moved_voters_text(const struct hm_node *node, char *text, size_t size)
     return missed.size > 0;
 }
 
-const struct hm_subsystem hm_part_moved_voters = {.size = sizeof(struct hm_moved_voters)};
+const struct hm_subsystem hm_subsystem_moved_voters = {.size = sizeof(struct hm_moved_voters)};

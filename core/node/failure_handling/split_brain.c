@@ -1,9 +1,9 @@
 /* Split brain: two clusters with the same key that should be one cluster. This happens if the
  * operator runs `control bootstrap` on two nodes, or if a majority of the nodes lose their
- * disks. Each leader sends the message `rival` to the addresses under `join` that belong to no
- * member. An empty cluster, which has only control nodes and authorization records, yields to a
- * leader with a control certificate: its nodes quarantine their data and join the other cluster.
- * Any other conflict is only reported. */
+ * disks. Each leader sends the message `conflicting_cluster` to the addresses under `join` that
+ * belong to no member. An empty cluster, which has only control nodes and authorization records,
+ * yields to a leader with a control certificate: its nodes quarantine their data and join the other
+ * cluster. Any other conflict is only reported. */
 #include "core/node/failure_handling/failure_handling.h"
 
 #include "core/node/runtime/data_directory.h"
@@ -14,21 +14,21 @@
 
 #include <stdio.h>
 
-#define TELL_EVERY_MS 5000u
-#define FORGET_MS     16000u /* after three missed messages, the other cluster is considered gone */
-#define SETTLE_MS     1000u  /* time to commit the proposals from before the clusters met */
-#define ALONE_MS      10000u /* after this long without a quorum, a node decides alone */
-#define STOP_MS       150u   /* time to flush the send queue */
+#define ANNOUNCE_INTERVAL_MS 5000u
+#define FORGET_MS            16000u /* after three missed messages, the other cluster is considered gone */
+#define SETTLE_MS            1000u  /* time to commit the proposals from before the clusters met */
+#define ALONE_MS             10000u /* after this long without a quorum, a node decides alone */
+#define STOP_MS              150u   /* time to flush the send queue */
 
 /* A zeroed struct is a valid initial state. */
-struct hm_other_cluster {
-    hm_ms tell_at;         /* when the leader next sends the message `rival` */
-    struct hm_rival rival; /* the last message from the other cluster */
-    bool is_certified;     /* that message came from a node with the root key */
-    hm_ms met_at;          /* time of the first message from the other cluster; 0: never */
-    hm_ms heard_at;        /* time of its last message */
-    hm_ms ask_at;          /* when to query the other cluster again before yielding */
-    hm_ms quorum_at;       /* when this cluster last had a quorum */
+struct hm_split_brain {
+    hm_ms announce_at; /* when the leader next sends the message `conflicting_cluster` */
+    struct hm_conflicting_cluster conflicting_cluster; /* the last message from the other cluster */
+    bool is_certified;  /* that message came from a node with the root key */
+    hm_ms met_at;       /* time of the first message from the other cluster; 0: never */
+    hm_ms last_seen_at; /* time of its last message */
+    hm_ms request_at;   /* when to query the other cluster again before yielding */
+    hm_ms quorum_at;    /* when this cluster last had a quorum */
 };
 
 static bool is_empty(const struct hm_view *view)
@@ -47,63 +47,68 @@ static bool knows_its_log(const struct hm_node *node)
            hm_participant_applied(node->control.log) == hm_raft_last_index(node->control.raft);
 }
 
-static bool is_heard(const struct hm_node *node)
+static bool is_recent(const struct hm_node *node)
 {
-    return node->other_cluster->met_at && node->now < node->other_cluster->heard_at + FORGET_MS;
+    return node->split_brain->met_at && node->now < node->split_brain->last_seen_at + FORGET_MS;
 }
 
 static bool is_alone(const struct hm_node *node)
 {
-    return node->now >= node->other_cluster->quorum_at + ALONE_MS;
+    return node->now >= node->split_brain->quorum_at + ALONE_MS;
 }
 
 /* If both clusters are empty, the cluster with the higher id yields. An empty cluster without a
  * quorum always yields. */
 bool hm_split_brain_yields(const struct hm_node *node)
 {
-    const struct hm_rival *rival = &node->other_cluster->rival;
-    return node->phase == HM_PHASE_MEMBER && is_heard(node) && node->other_cluster->is_certified &&
+    const struct hm_conflicting_cluster *conflicting_cluster =
+        &node->split_brain->conflicting_cluster;
+    return node->phase == HM_PHASE_MEMBER && is_recent(node) && node->split_brain->is_certified &&
            is_empty(node->view) &&
-           (!rival->empty || rival->cluster < node->cluster || is_alone(node));
+           (!conflicting_cluster->empty || conflicting_cluster->cluster < node->cluster ||
+            is_alone(node));
 }
 
 /* ---- detection ---- */
 
-static void tell_of_cluster(struct hm_node *node, const struct hm_addr *to, bool answer)
+static void advertise_cluster(struct hm_node *node, const struct hm_addr *to, bool answer)
 {
     uint8_t certificate[HM_SIGNATURE_BYTES];
     hm_io_queue_send(node, &(struct hm_peer){.addr = *to},
-                     &HM_MSG(rival, .cluster = node->cluster, .empty = is_empty(node->view),
-                             .name = node->config.name, .addr = node->config.addr, .answer = answer,
+                     &HM_MSG(conflicting_cluster, .cluster = node->cluster,
+                             .empty = is_empty(node->view), .name = node->config.name,
+                             .addr = node->config.addr, .answer = answer,
                              .certificate = hm_trust_certify(node, node->cluster, certificate)));
 }
 
-static void tell_strangers(struct hm_node *node)
+static void advertise_to_nonmembers(struct hm_node *node)
 {
-    node->other_cluster->tell_at = node->now + TELL_EVERY_MS;
+    node->split_brain->announce_at = node->now + ANNOUNCE_INTERVAL_MS;
     HM_EACH(node->config.join, node->config.join_count, addr) {
         if (!hm_addr_is_none(addr) && !hm_addr_equal(addr, &node->config.addr) &&
             !hm_members_find_addr(&node->view->members, addr)) {
-            tell_of_cluster(node, addr, false);
+            advertise_cluster(node, addr, false);
         }
     }
 }
 
-static void note_rival(struct hm_node *node, const struct hm_rival *told, bool is_certified)
+static void note_conflict(struct hm_node *node, const struct hm_conflicting_cluster *reported,
+                          bool is_certified)
 {
-    struct hm_other_cluster *rivals = node->other_cluster;
-    if (!is_heard(node) || rivals->rival.cluster != told->cluster) {
+    struct hm_split_brain *conflicts = node->split_brain;
+    if (!is_recent(node) || conflicts->conflicting_cluster.cluster != reported->cluster) {
         char addr[HM_ADDR_TEXT_BYTES];
-        rivals->met_at = node->now;
+        conflicts->met_at = node->now;
         hm_io_queue_log(node, HM_LOG_WARN, "another cluster has the same key",
                         "cluster=%016llx leader=%s addr=%s our_cluster=%016llx",
-                        (unsigned long long)told->cluster, told->name.text,
-                        hm_addr_format(&told->addr, addr), (unsigned long long)node->cluster);
+                        (unsigned long long)reported->cluster, reported->name.text,
+                        hm_addr_format(&reported->addr, addr), (unsigned long long)node->cluster);
     }
-    rivals->rival = *told;
-    rivals->rival.certificate = (struct hm_bytes){0}; /* the certificate points into the frame */
-    rivals->is_certified = is_certified;
-    rivals->heard_at = node->now;
+    conflicts->conflicting_cluster = *reported;
+    conflicts->conflicting_cluster.certificate =
+        (struct hm_bytes){0}; /* the certificate points into the frame */
+    conflicts->is_certified = is_certified;
+    conflicts->last_seen_at = node->now;
 }
 
 /* Returns true if the alleged leader of another cluster is a member of this cluster, and this
@@ -118,32 +123,34 @@ static bool is_ours(const struct hm_node *node, const struct hm_addr *leader)
 void hm_split_brain_on_conflict(struct hm_node *node, const struct hm_sender *sender,
                                 const struct hm_message *message)
 {
-    const struct hm_rival *told = &message->rival;
+    const struct hm_conflicting_cluster *reported = &message->conflicting_cluster;
     struct hm_peer leader;
-    if (node->phase == HM_PHASE_JOINING && node->cluster == 0 && told->cluster != 0) {
+    if (node->phase == HM_PHASE_JOINING && node->cluster == 0 && reported->cluster != 0) {
         /* The first node of a cluster need not be listed under `join` on the other nodes. A
          * false address is harmless, because the response requires a control certificate. */
-        node->upward->asks(node, &told->addr);
+        node->upward->asks(node, &reported->addr);
         return;
     }
     bool is_control_member = node->control.raft && node->phase == HM_PHASE_MEMBER;
-    bool is_other_cluster =
-        told->cluster != 0 && told->cluster != node->cluster && !hm_addr_is_none(&told->addr);
-    if (!is_control_member || !is_other_cluster || is_ours(node, &told->addr)) {
+    bool is_other_cluster = reported->cluster != 0 && reported->cluster != node->cluster &&
+                            !hm_addr_is_none(&reported->addr);
+    if (!is_control_member || !is_other_cluster || is_ours(node, &reported->addr)) {
         return;
     }
-    bool is_certified = told->relayed
-                            ? told->certificate.size > 0 && hm_trust_is_control(node, &sender->key)
-                            : hm_trust_is_certified(node, sender, told->cluster, told->certificate);
-    note_rival(node, told, is_certified);
+    bool is_certified =
+        reported->relayed
+            ? reported->certificate.size > 0 && hm_trust_is_control(node, &sender->key)
+            : hm_trust_is_certified(node, sender, reported->cluster, reported->certificate);
+    note_conflict(node, reported, is_certified);
     if (hm_node_is_leader(node)) {
-        if (!told->answer && knows_its_log(node)) {
-            tell_of_cluster(node, &told->addr, true);
+        if (!reported->answer && knows_its_log(node)) {
+            advertise_cluster(node, &reported->addr, true);
         }
-    } else if (!told->relayed && hm_peers_find_leader(node, &leader)) {
+    } else if (!reported->relayed && hm_peers_find_leader(node, &leader)) {
         struct hm_message onward = *message;
-        onward.rival.relayed = true;
-        onward.rival.certificate = is_certified ? told->certificate : (struct hm_bytes){0};
+        onward.conflicting_cluster.relayed = true;
+        onward.conflicting_cluster.certificate =
+            is_certified ? reported->certificate : (struct hm_bytes){0};
         hm_io_queue_send(node, &leader, &onward);
     }
 }
@@ -163,7 +170,7 @@ static void leave_for(struct hm_node *node, const struct hm_name *name, const st
                                                             .controls = &known,
                                                             .controls_count = 1,
                                                             .addr = node->config.addr});
-    hm_data_keep_file(node, "identity", hm_buf_view(&bytes));
+    hm_data_save_file(node, "identity", hm_buf_view(&bytes));
     hm_io_queue_log(node, HM_LOG_WARN, "yielding to other cluster",
                     "leader=%s addr=%s reason=\"this cluster has only control nodes\" "
                     "next=\"quarantining the control data and joining the other cluster\"",
@@ -175,13 +182,13 @@ static void leave_for(struct hm_node *node, const struct hm_name *name, const st
 void hm_split_brain_on_yield(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
-    const struct hm_give_way *told = &message->give_way;
+    const struct hm_cluster_yield *reported = &message->cluster_yield;
     struct hm_peer leader;
     bool may_yield = node->control.raft && node->phase == HM_PHASE_MEMBER && is_empty(node->view);
-    bool is_other_cluster = told->cluster != node->cluster && !hm_addr_is_none(&told->addr);
+    bool is_other_cluster = reported->cluster != node->cluster && !hm_addr_is_none(&reported->addr);
     if (may_yield && is_other_cluster && hm_peers_find_leader(node, &leader) &&
         hm_id_equal(&leader.id, &sender->peer.id)) {
-        leave_for(node, &told->name, &told->addr);
+        leave_for(node, &reported->name, &reported->addr);
     }
 }
 
@@ -190,58 +197,62 @@ void hm_split_brain_on_yield(struct hm_node *node, const struct hm_sender *sende
  * returns, and then yields on its own. */
 static void end_cluster(struct hm_node *node)
 {
-    const struct hm_rival rival = node->other_cluster->rival;
+    const struct hm_conflicting_cluster conflicting_cluster =
+        node->split_brain->conflicting_cluster;
     const struct hm_members *members = &node->view->members;
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_member *member = members->items[i];
         if (!hm_id_equal(&member->id, &node->id)) {
             hm_io_queue_send(node, &(struct hm_peer){member->id, member->addr},
-                             &HM_MSG(give_way, .cluster = rival.cluster, .name = rival.name,
-                                     .addr = rival.addr));
+                             &HM_MSG(cluster_yield, .cluster = conflicting_cluster.cluster,
+                                     .name = conflicting_cluster.name,
+                                     .addr = conflicting_cluster.addr));
         }
     }
-    leave_for(node, &rival.name, &rival.addr);
+    leave_for(node, &conflicting_cluster.name, &conflicting_cluster.addr);
 }
 
 static void tick_rivals(struct hm_node *node)
 {
-    struct hm_other_cluster *rivals = node->other_cluster;
+    struct hm_split_brain *conflicts = node->split_brain;
     const struct hm_raft *raft = node->control.raft;
     bool leads = hm_node_is_leader(node);
     if (node->phase != HM_PHASE_MEMBER) {
         return;
     }
-    if (rivals->quorum_at == 0 || hm_raft_has_quorum(raft, node->now)) {
-        rivals->quorum_at = node->now;
+    if (conflicts->quorum_at == 0 || hm_raft_has_quorum(raft, node->now)) {
+        conflicts->quorum_at = node->now;
     }
     if (!leads) {
         if (hm_split_brain_yields(node) && is_alone(node) && knows_its_log(node)) {
-            leave_for(node, &rivals->rival.name, &rivals->rival.addr);
+            leave_for(node, &conflicts->conflicting_cluster.name,
+                      &conflicts->conflicting_cluster.addr);
         }
         return;
     }
-    if (node->now >= rivals->tell_at && knows_its_log(node)) {
-        tell_strangers(node);
+    if (node->now >= conflicts->announce_at && knows_its_log(node)) {
+        advertise_to_nonmembers(node);
     }
-    if (!hm_split_brain_yields(node) || node->now < rivals->met_at + SETTLE_MS ||
+    if (!hm_split_brain_yields(node) || node->now < conflicts->met_at + SETTLE_MS ||
         !knows_its_log(node)) {
         return;
     }
     /* The other cluster must respond once more after this cluster has stopped admitting nodes.
      * Otherwise both clusters could dissolve at the same time. */
-    if (rivals->heard_at >= rivals->met_at + SETTLE_MS) {
+    if (conflicts->last_seen_at >= conflicts->met_at + SETTLE_MS) {
         end_cluster(node);
-    } else if (node->now >= rivals->ask_at) {
-        rivals->ask_at = node->now + SETTLE_MS;
-        tell_of_cluster(node, &rivals->rival.addr, false);
+    } else if (node->now >= conflicts->request_at) {
+        conflicts->request_at = node->now + SETTLE_MS;
+        advertise_cluster(node, &conflicts->conflicting_cluster.addr, false);
     }
 }
 
 bool hm_split_brain_text(const struct hm_node *node, char *text, size_t size)
 {
-    const struct hm_rival *rival = &node->other_cluster->rival;
+    const struct hm_conflicting_cluster *conflicting_cluster =
+        &node->split_brain->conflicting_cluster;
     char addr[HM_ADDR_TEXT_BYTES];
-    if (!is_heard(node)) {
+    if (!is_recent(node)) {
         return false;
     }
     snprintf(text, size,
@@ -253,12 +264,12 @@ bool hm_split_brain_text(const struct hm_node *node, char *text, size_t size)
                    "verify that the machine is yours and that `hivemind status --all` there shows "
                    "a different `cluster`. If so, merge the clusters by restarting the other "
                    "cluster's nodes with empty data directories",
-             rival->name.text, hm_addr_format(&rival->addr, addr));
+             conflicting_cluster->name.text, hm_addr_format(&conflicting_cluster->addr, addr));
     return true;
 }
 
-const struct hm_subsystem hm_part_other_cluster = {
-    .size = sizeof(struct hm_other_cluster),
+const struct hm_subsystem hm_subsystem_split_brain = {
+    .size = sizeof(struct hm_split_brain),
     .needs = HM_NEEDS_LOG,
     .tick = tick_rivals,
 };

@@ -24,8 +24,8 @@
 #define MARK_FILE       "outdated"
 #define MARK_LINE_BYTES 80u
 
-struct hm_outdated_disk {
-    bool told;     /* a rollback was detected */
+struct hm_stale_data_directory {
+    bool reported; /* a rollback was detected */
     bool checked;  /* the named logs were checked against the complete event log */
     bool marked;   /* MARK_FILE exists */
     hm_ms look_at; /* until when the node waits for the leaders of its logs */
@@ -33,10 +33,10 @@ struct hm_outdated_disk {
 
 void hm_stale_data_directory_note_rollback(struct hm_node *node, const char *sign)
 {
-    if (!node->outdated_disk->told) {
-        node->outdated_disk->told = node->is_rolled_back = true;
-        node->outdated_disk->checked = false;
-        node->outdated_disk->look_at = node->now + LEADERS_MS;
+    if (!node->stale_data_directory->reported) {
+        node->stale_data_directory->reported = node->is_rolled_back = true;
+        node->stale_data_directory->checked = false;
+        node->stale_data_directory->look_at = node->now + LEADERS_MS;
         hm_io_queue_log(node, HM_LOG_WARN, "data directory was rolled back", "evidence=\"%s\"",
                         sign);
     }
@@ -63,7 +63,7 @@ static struct hm_bytes mark_line(const struct hm_node *node, const struct hm_nam
 static void recall_mark(struct hm_node *node, struct hm_bytes mark)
 {
     char text[MARK_LINE_BYTES];
-    node->outdated_disk->marked = true;
+    node->stale_data_directory->marked = true;
     HM_EACH(hm_named_logs_all(node), hm_named_logs_count(node), named) {
         struct hm_bytes line = mark_line(node, *named, text);
         if (hm_raft_is_sole_voter((*named)->upkeep.raft) && mark.size &&
@@ -89,14 +89,14 @@ static bool are_all_present(const struct hm_node *node, const struct hm_raft *ra
  * is waiting. */
 static void check_named_logs(struct hm_node *node)
 {
-    struct hm_outdated_disk *disk = node->outdated_disk;
+    struct hm_stale_data_directory *disk = node->stale_data_directory;
     if (!disk->checked) {
         const struct hm_disk_file *kept =
             HM_FIND(node->kept, node->kept_count, file, strcmp(file->name, MARK_FILE) == 0);
         if (kept) {
             recall_mark(node, kept->content);
         }
-        if (disk->told) {
+        if (disk->reported) {
             hm_named_logs_note_forgotten(node);
         }
     }
@@ -113,7 +113,7 @@ static void check_named_logs(struct hm_node *node)
             struct hm_bytes line = mark_line(node, *named, text);
             hm_buf_append(&mark, line.data, waits_alone(*named) ? line.size : 0);
         }
-        hm_data_keep_file(node, MARK_FILE, hm_buf_view(&mark));
+        hm_data_save_file(node, MARK_FILE, hm_buf_view(&mark));
     } else if (!waits && disk->marked) {
         hm_data_drop_file(node, MARK_FILE);
     }
@@ -138,8 +138,8 @@ static bool has_leaders(const struct hm_node *node)
  * node votes. The rollback may have been noticed while the node was starting or joining. */
 static void pump_set_back(struct hm_node *node)
 {
-    const struct hm_outdated_disk *disk = node->outdated_disk;
-    if (node->caught_up && (disk->told || disk->marked || !disk->checked)) {
+    const struct hm_stale_data_directory *disk = node->stale_data_directory;
+    if (node->caught_up && (disk->reported || disk->marked || !disk->checked)) {
         check_named_logs(node);
     }
     if (node->is_rolled_back && node->phase == HM_PHASE_MEMBER &&
@@ -167,12 +167,13 @@ void hm_stale_data_directory_note_start(struct hm_node *node, const struct hm_id
 
 static hm_ms set_back_deadline(const struct hm_node *node)
 {
-    return node->phase == HM_PHASE_MEMBER && node->is_rolled_back ? node->outdated_disk->look_at
-                                                                  : HM_NEVER;
+    return node->phase == HM_PHASE_MEMBER && node->is_rolled_back
+               ? node->stale_data_directory->look_at
+               : HM_NEVER;
 }
 
-const struct hm_subsystem hm_part_outdated_disk = {
-    .size = sizeof(struct hm_outdated_disk),
+const struct hm_subsystem hm_subsystem_stale_data_directory = {
+    .size = sizeof(struct hm_stale_data_directory),
     .needs = HM_NEEDS_LOG,
     .tick = pump_set_back,
     .deadline = set_back_deadline,

@@ -12,7 +12,7 @@
 
 #define LOOK_MS 1000u
 
-struct hm_dropped_role {
+struct hm_voter_demotion {
     hm_ms look_at;
 };
 
@@ -20,33 +20,33 @@ struct hm_dropped_role {
  * cannot see the removal in its own log. That log may not even list any node that still exists,
  * if all control nodes were replaced meanwhile. The query therefore also goes to an address
  * from the file `identity` or under `join`. */
-static void ask_leader(struct hm_node *node)
+static void query_leader(struct hm_node *node)
 {
     if (!node->gives_up_control || hm_node_is_leader(node) ||
-        node->now < node->dropped_role->look_at) {
+        node->now < node->voter_demotion->look_at) {
         return;
     }
-    struct hm_message question = HM_MSG(control_query);
-    node->dropped_role->look_at = node->now + LOOK_MS;
-    hm_outgoing_ask(node, HM_CALL_CONTROL, 0, node->now + LOOK_MS, &question);
+    struct hm_message request = HM_MSG(control_query);
+    node->voter_demotion->look_at = node->now + LOOK_MS;
+    hm_outgoing_query(node, HM_CALL_CONTROL, 0, node->now + LOOK_MS, &request);
     size_t count = node->known_count + node->config.join_count;
     if (count) {
         size_t at = (size_t)hm_random_below(&node->random, count);
         const struct hm_addr *addr =
             at < node->known_count ? &node->known[at] : &node->config.join[at - node->known_count];
-        hm_io_queue_send(node, &(struct hm_peer){.addr = *addr}, &question);
+        hm_io_queue_send(node, &(struct hm_peer){.addr = *addr}, &request);
     }
 }
 
-static hm_ms next_question(const struct hm_node *node)
+static hm_ms next_query(const struct hm_node *node)
 {
     bool asks = node->gives_up_control && !hm_node_is_leader(node);
-    return asks ? node->dropped_role->look_at : HM_NEVER;
+    return asks ? node->voter_demotion->look_at : HM_NEVER;
 }
 
 /* Returns true if this node still participates in a named log. A log without a quorum is
  * ignored, because it may have removed this node long ago. */
-static bool has_other_place(const struct hm_node *node)
+static bool is_in_named_log(const struct hm_node *node)
 {
     return HM_FIND(hm_named_logs_all(node), hm_named_logs_count(node), named,
                    hm_raft_voter((*named)->upkeep.raft, &node->id) &&
@@ -65,7 +65,7 @@ void hm_voter_demotion_answered(struct hm_node *node, struct hm_call *call,
     bool is_removed = is_of_leader && !HM_FIND(reply->nodes, reply->nodes_count, one,
                                                hm_id_equal(&one->id, &node->id));
     if (node->gives_up_control && node->phase == HM_PHASE_MEMBER && is_removed &&
-        !has_other_place(node)) {
+        !is_in_named_log(node)) {
         hm_io_queue_log(node, HM_LOG_INFO, "control role removed",
                         "next=\"quarantining the control data and restarting without the role\"");
         node->stop_status = HM_STALE;
@@ -73,8 +73,8 @@ void hm_voter_demotion_answered(struct hm_node *node, struct hm_call *call,
     }
 }
 
-const struct hm_subsystem hm_part_dropped_role = {.size = sizeof(struct hm_dropped_role),
-                                                  .phases = HM_IN(MEMBER),
-                                                  .needs = HM_NEEDS_LOG,
-                                                  .tick = ask_leader,
-                                                  .deadline = next_question};
+const struct hm_subsystem hm_subsystem_voter_demotion = {.size = sizeof(struct hm_voter_demotion),
+                                                         .phases = HM_IN(MEMBER),
+                                                         .needs = HM_NEEDS_LOG,
+                                                         .tick = query_leader,
+                                                         .deadline = next_query};

@@ -12,14 +12,14 @@
 
 #include <stdio.h>
 
-#define ASK_AGAIN_MS 5000u
+#define REQUEST_AGAIN_MS 5000u
 /* Extra delay per member, which limits all hosts to 20 retries per second. */
 #define EACH_MEMBER_MS  50u
 #define CLAIMS_MAX      4096u
 #define REFUSED_WAIT_MS 1000u
 
 /* The host config of this node, as its modules publish it. */
-struct hm_own_config {
+struct hm_local_services {
     struct hm_buf config; /* message host_config; empty: nothing was published */
     struct hm_version version;
     uint64_t submit_call; /* the pending submit; 0: none */
@@ -28,7 +28,7 @@ struct hm_own_config {
     bool expired;         /* the last submit was older than this node's log session */
     bool is_outdated;     /* two consecutive submits expired: the disk was rolled back */
     /* The submit was not accepted, because the control plane has no quorum. */
-    bool unheard;
+    bool unacknowledged;
     struct hm_version submitted; /* the version that `submit_call` submits */
     struct hm_version committed; /* the newest committed version */
     uint64_t committed_index;
@@ -36,17 +36,17 @@ struct hm_own_config {
     struct hm_buf refusals; /* the same per service, as a message `refusals`; may be empty */
 };
 
-static struct hm_host_state own_state(const struct hm_node *node)
+static struct hm_host_state local_state(const struct hm_node *node)
 {
     return (struct hm_host_state){.host = node->id,
-                                  .version = node->own_config->version,
-                                  .config = hm_buf_view(&node->own_config->config)};
+                                  .version = node->local_services->version,
+                                  .config = hm_buf_view(&node->local_services->config)};
 }
 
 uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
 {
     struct hm_node *node = ctx->node;
-    struct hm_own_config *own = node->own_config;
+    struct hm_local_services *own = node->local_services;
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     if (hm_message_decode_only(config, HM_MSG_host_config, &arena, &message) != HM_OK) {
@@ -60,19 +60,19 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
     }
     hm_buf_set(&own->config, config);
     own->version = (struct hm_version){node->boot, own->version.seq + 1};
-    struct hm_host_state state = own_state(node);
+    struct hm_host_state state = local_state(node);
     (void)hm_push_publish(&node->pusher, node->now, &state);
     return own->version.seq;
 }
 
 void hm_local_services_republish(struct hm_node *node)
 {
-    struct hm_own_config *own = node->own_config;
+    struct hm_local_services *own = node->local_services;
     if (own->version.boot) {
         own->version.seq++;
         /* That commit belonged to the previous membership. */
         own->committed = (struct hm_version){0};
-        struct hm_host_state state = own_state(node);
+        struct hm_host_state state = local_state(node);
         (void)hm_push_publish(&node->pusher, node->now, &state);
     }
 }
@@ -80,12 +80,12 @@ void hm_local_services_republish(struct hm_node *node)
 /* Returns when to resubmit the config. A rejected virtual host is granted when it becomes free,
  * but the host is not notified. The host therefore resubmits the same version, which changes
  * nothing, and the response lists the virtual hosts that are still rejected. */
-static hm_ms asks_again_at(const struct hm_node *node)
+static hm_ms resubmit_time(const struct hm_node *node)
 {
-    const struct hm_own_config *own = node->own_config;
+    const struct hm_local_services *own = node->local_services;
     return own->refused[0] && !own->submit_call && node->phase == HM_PHASE_MEMBER
                ? hm_max(own->submit_at,
-                        own->answered_at + ASK_AGAIN_MS + node->view->total * EACH_MEMBER_MS)
+                        own->answered_at + REQUEST_AGAIN_MS + node->view->total * EACH_MEMBER_MS)
                : HM_NEVER;
 }
 
@@ -93,32 +93,32 @@ static hm_ms asks_again_at(const struct hm_node *node)
  * submit. */
 static void pump_host(struct hm_node *node)
 {
-    struct hm_own_config *own = node->own_config;
+    struct hm_local_services *own = node->local_services;
     bool may_submit = node->phase == HM_PHASE_MEMBER && !own->submit_call &&
                       own->version.boot != 0 && node->now >= own->submit_at;
     if (!may_submit || !(hm_version_is_newer(&own->version, &own->committed) ||
-                         node->now >= asks_again_at(node))) {
+                         node->now >= resubmit_time(node))) {
         return;
     }
     HM_LOCAL(hm_arena, arena);
-    struct hm_message request = HM_MSG(request_host, .state = own_state(node));
+    struct hm_message request = HM_MSG(request_host, .state = local_state(node));
     request.request_host.claims_count = hm_host_config_claims(hm_buf_view(&own->config), CLAIMS_MAX,
                                                               &arena, &request.request_host.claims);
     own->submitted = own->version;
     own->submit_call = hm_outgoing_submit(node, &request, HM_CALL_HOST, 0, HM_NEVER);
 }
 
-void hm_local_services_untaken(struct hm_node *node, const struct hm_call *call)
+void hm_local_services_on_unaccepted(struct hm_node *node, const struct hm_call *call)
 {
-    struct hm_own_config *own = node->own_config;
-    own->unheard = own->unheard || call->id == own->submit_call;
+    struct hm_local_services *own = node->local_services;
+    own->unacknowledged = own->unacknowledged || call->id == own->submit_call;
 }
 
 void hm_local_services_submitted(struct hm_node *node, const struct hm_submitted *answer)
 {
-    struct hm_own_config *own = node->own_config;
+    struct hm_local_services *own = node->local_services;
     own->submit_call = 0;
-    own->unheard = false;
+    own->unacknowledged = false;
     /* The request predates this node's removal and readmission, so resubmit immediately. If that
      * request has also expired, the data directory was rolled back. */
     bool at_once = answer->status == HM_SESSION_EXPIRED && !own->expired;
@@ -152,12 +152,12 @@ void hm_local_services_submitted(struct hm_node *node, const struct hm_submitted
     }
 }
 
-void hm_local_services_on_take(struct hm_node *node, const struct hm_request *request)
+void hm_local_services_on_takeover(struct hm_node *node, const struct hm_request *request)
 {
-    const struct hm_take *take = &request->message->take;
+    const struct hm_takeover *take = &request->message->takeover;
     HM_LOCAL(hm_arena, arena);
-    struct hm_message body = HM_MSG(request_take);
-    struct hm_request_take *out = &body.request_take;
+    struct hm_message body = HM_MSG(request_takeover);
+    struct hm_request_takeover *out = &body.request_takeover;
     out->claims = hm_arena_alloc(&arena, take->vhosts_count, sizeof *out->claims);
     for (; out->claims_count < take->vhosts_count; out->claims_count++) {
         out->claims[out->claims_count] =
@@ -214,9 +214,9 @@ static void tick_host(struct hm_node *node)
 
 static hm_ms host_deadline(const struct hm_node *node)
 {
-    hm_ms submit_at = node->own_config->submit_at;
+    hm_ms submit_at = node->local_services->submit_at;
     return hm_min(hm_push_deadline(&node->pusher),
-                  submit_at > node->now ? submit_at : asks_again_at(node));
+                  submit_at > node->now ? submit_at : resubmit_time(node));
 }
 
 static void pump_both(struct hm_node *node)
@@ -234,44 +234,44 @@ static void start_host(struct hm_node *node)
 static void free_host(struct hm_node *node)
 {
     hm_push_fini(&node->pusher);
-    hm_buf_fini(&node->own_config->config);
-    hm_buf_fini(&node->own_config->refusals);
+    hm_buf_fini(&node->local_services->config);
+    hm_buf_fini(&node->local_services->refusals);
 }
 
 bool hm_local_services_is_outdated(const struct hm_node *node)
 {
-    return node->own_config->is_outdated;
+    return node->local_services->is_outdated;
 }
 
 bool hm_local_services_lacks_quorum(const struct hm_node *node)
 {
-    return node->own_config->unheard;
+    return node->local_services->unacknowledged;
 }
 
 const struct hm_version *hm_local_services_committed_version(const struct hm_node *node)
 {
-    return &node->own_config->committed;
+    return &node->local_services->committed;
 }
 
 uint64_t hm_local_services_committed_index(const struct hm_node *node)
 {
-    return node->own_config->committed_index;
+    return node->local_services->committed_index;
 }
 
 bool hm_local_services_is_committed(const struct hm_node *node)
 {
-    return hm_version_is_same(&node->own_config->committed, &node->own_config->version);
+    return hm_version_is_same(&node->local_services->committed, &node->local_services->version);
 }
 
 bool hm_local_services_has_refusals(const struct hm_node *node)
 {
-    return node->own_config->refusals.size > 0;
+    return node->local_services->refusals.size > 0;
 }
 
 struct hm_bytes hm_local_services_refusal(const struct hm_node *node, const struct hm_name *service,
                                           struct hm_arena *arena)
 {
-    const struct hm_own_config *own = node->own_config;
+    const struct hm_local_services *own = node->local_services;
     struct hm_message message;
     if (service->size == 0) {
         return hm_bytes_of_text(own->refused);
@@ -287,8 +287,8 @@ struct hm_bytes hm_local_services_refusal(const struct hm_node *node, const stru
     return (struct hm_bytes){0};
 }
 
-const struct hm_subsystem hm_part_own_config = {
-    .size = sizeof(struct hm_own_config),
+const struct hm_subsystem hm_subsystem_local_services = {
+    .size = sizeof(struct hm_local_services),
     .start = start_host,
     .phases = HM_IN_CLUSTER,
     .tick = tick_host,

@@ -11,9 +11,9 @@ void hm_local_services_republish(struct hm_node *node);
 void hm_local_services_submitted(struct hm_node *node, const struct hm_submitted *answer);
 /* Handles a request to transfer the virtual hosts of an offline service to a service of this
  * host. */
-void hm_local_services_on_take(struct hm_node *node, const struct hm_request *request);
+void hm_local_services_on_takeover(struct hm_node *node, const struct hm_request *request);
 /* Hook of HM_CALL_HOST. */
-void hm_local_services_untaken(struct hm_node *node, const struct hm_call *call);
+void hm_local_services_on_unaccepted(struct hm_node *node, const struct hm_call *call);
 
 /* Handle a consumer's acknowledgment of a push, and a consumer's request for a push. */
 void hm_local_services_on_pushed(struct hm_node *node, const struct hm_sender *sender,

@@ -27,7 +27,7 @@
 #define NO_QUORUM_MS     2000u  /* longer than two election rounds */
 
 /* A zeroed struct is an empty list. */
-struct hm_change_reports {
+struct hm_propagation_reports {
     struct hm_change_wait *items;
     size_t count;
 };
@@ -90,24 +90,24 @@ void hm_propagation_report_on_query(struct hm_node *node, const struct hm_reques
 
 static struct hm_change_wait *find_wait(struct hm_node *node, uint64_t number)
 {
-    struct hm_change_reports *reports = node->change_reports;
+    struct hm_propagation_reports *reports = node->propagation_reports;
     return HM_FIND(reports->items, reports->count, wait, wait->number == number);
 }
 
-static void ask_who(struct hm_node *node, struct hm_change_wait *wait, size_t role)
+static void query_consumers(struct hm_node *node, struct hm_change_wait *wait, size_t role)
 {
     struct hm_peer control;
-    struct hm_message question = HM_MSG(members_query, .role = wait->roles[role]);
+    struct hm_message request = HM_MSG(members_query, .role = wait->roles[role]);
     hm_ms deadline = hm_peers_pick_control(node, 1, &control) ? node->now + WHO_MS : node->now;
     wait->who_calls[role] =
-        hm_outgoing_ask(node, HM_CALL_MEMBERS, wait->number, deadline, &question);
+        hm_outgoing_query(node, HM_CALL_MEMBERS, wait->number, deadline, &request);
 }
 
 void hm_propagation_report_begin(struct hm_node *node, uint64_t token, struct hm_version version,
                                  const struct hm_name *service, const struct hm_addr *addr,
                                  uint64_t write, uint32_t timeout_ms)
 {
-    struct hm_change_reports *reports = node->change_reports;
+    struct hm_propagation_reports *reports = node->propagation_reports;
     const struct hm_origin *origin = hm_incoming_origin(node, token);
     if (!origin) {
         return;
@@ -125,12 +125,12 @@ void hm_propagation_report_begin(struct hm_node *node, uint64_t token, struct hm
     }
     timeout_ms = hm_min(timeout_ms, WAIT_MS);
     struct hm_change_wait *wait = &HM_APPEND(reports->items, reports->count);
-    hm_node_set_busy(node, HM_ROW_change_reports, true);
+    hm_node_set_busy(node, HM_ROW_propagation_reports, true);
     *wait = (struct hm_change_wait){.number = hm_incoming_new_token(node),
                                     .token = token,
                                     .version = version,
                                     .service = *service,
-                                    .asks = origin->asked == HM_MSG_announce,
+                                    .asks = origin->requested == HM_MSG_announce,
                                     .addr = *addr,
                                     .write = write,
                                     .since = node->now,
@@ -141,22 +141,22 @@ void hm_propagation_report_begin(struct hm_node *node, uint64_t token, struct hm
         wait->roles[wait->role_count++] = hm_name_of(role);
     }
     for (size_t i = 0; i < wait->role_count; i++) {
-        ask_who(node, wait, i);
+        query_consumers(node, wait, i);
     }
 }
 
 /* A consumer that restarts, as the nginx node does on a reload, loses the query. The query is
  * therefore repeated, quickly at first because a command waits for only a second, and the
  * consumer holds it for only AGAIN_MS. */
-void hm_propagation_report_ask(struct hm_node *node, struct hm_call *call)
+void hm_propagation_report_request(struct hm_node *node, struct hm_call *call)
 {
     hm_io_queue_send_bytes(node, &call->peer, hm_buf_view(&call->message));
     call->attempt++;
     hm_calls_try_at(&node->calls, call, node->now + hm_min(SOON_MS * call->attempt, AGAIN_MS));
 }
 
-static void ask_version(struct hm_node *node, struct hm_change_wait *wait, size_t role,
-                        const struct hm_member *member)
+static void query_version(struct hm_node *node, struct hm_change_wait *wait, size_t role,
+                          const struct hm_member *member)
 {
     struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_VERSION, wait->number, wait->until);
     HM_APPEND(wait->awaited, wait->awaited_count) =
@@ -164,7 +164,7 @@ static void ask_version(struct hm_node *node, struct hm_change_wait *wait, size_
     call->peer = (struct hm_peer){member->id, member->addr};
     hm_message_encode(&call->message, &HM_MSG(version_query, .call = call->id, .host = node->id,
                                               .version = wait->version, .timeout_ms = AGAIN_MS));
-    hm_propagation_report_ask(node, call);
+    hm_propagation_report_request(node, call);
 }
 
 static void use_members(struct hm_node *node, struct hm_change_wait *wait, size_t role,
@@ -172,17 +172,18 @@ static void use_members(struct hm_node *node, struct hm_change_wait *wait, size_
 {
     wait->who_calls[role] = 0;
     for (uint32_t i = 0; reply && i < reply->members_count; i++) {
-        ask_version(node, wait, role, &reply->members[i].member);
+        query_version(node, wait, role, &reply->members[i].member);
     }
     for (size_t i = 0; !reply && i < node->view->members.count; i++) {
         const struct hm_member *member = node->view->members.items[i];
         if (hm_member_has_role(member, wait->roles[role].text)) {
-            ask_version(node, wait, role, member);
+            query_version(node, wait, role, member);
         }
     }
 }
 
-static void take_members(struct hm_node *node, uint64_t call, const struct hm_members_reply *reply)
+static void handle_members(struct hm_node *node, uint64_t call,
+                           const struct hm_members_reply *reply)
 {
     struct hm_call *found = hm_calls_find(&node->calls, call);
     struct hm_change_wait *wait = found ? find_wait(node, found->user) : NULL;
@@ -199,16 +200,16 @@ void hm_propagation_report_members(struct hm_node *node, struct hm_call *call,
                                    const struct hm_message *answer)
 {
     if (answer->kind == HM_MSG_members_reply) {
-        take_members(node, call->id, &answer->members_reply);
+        handle_members(node, call->id, &answer->members_reply);
     } else { /* that node has just started and knows no members yet, so query another node */
-        struct hm_addr asked = call->peer.addr;
-        hm_outgoing_stream_lost(node, &asked);
+        struct hm_addr requested = call->peer.addr;
+        hm_outgoing_stream_lost(node, &requested);
     }
 }
 
 void hm_propagation_report_nobody(struct hm_node *node, const struct hm_call *call)
 {
-    take_members(node, call->id, NULL);
+    handle_members(node, call->id, NULL);
 }
 
 void hm_propagation_report_on_version(struct hm_node *node, const struct hm_sender *sender,
@@ -268,8 +269,8 @@ static bool is_served(const struct hm_change_wait *wait)
  * committed or the control plane has no quorum, and the disk write has succeeded or failed. */
 static bool is_decided(const struct hm_node *node, const struct hm_change_wait *wait)
 {
-    bool told = hm_local_services_lacks_quorum(node) && node->now >= wait->since + NO_QUORUM_MS;
-    return (wait->committed || told) && is_served(wait) &&
+    bool reported = hm_local_services_lacks_quorum(node) && node->now >= wait->since + NO_QUORUM_MS;
+    return (wait->committed || reported) && is_served(wait) &&
            hm_data_write_status(node, wait->write) != HM_BUSY;
 }
 
@@ -338,26 +339,26 @@ static void answer_report(struct hm_node *node, struct hm_change_wait *wait)
 
 static void check_reports(struct hm_node *node)
 {
-    struct hm_change_reports *reports = node->change_reports;
+    struct hm_propagation_reports *reports = node->propagation_reports;
     for (size_t i = reports->count; i > 0; i--) {
         struct hm_change_wait *wait = &reports->items[i - 1];
-        bool asked = hm_incoming_origin(node, wait->token) != NULL;
+        bool requested = hm_incoming_origin(node, wait->token) != NULL;
         note_commit(node, wait);
-        if (!asked || node->now >= wait->until || is_decided(node, wait)) {
+        if (!requested || node->now >= wait->until || is_decided(node, wait)) {
             answer_report(node, wait);
             hm_free(wait->awaited);
             *wait = reports->items[--reports->count];
         }
     }
-    hm_node_set_busy(node, HM_ROW_change_reports, reports->count > 0);
+    hm_node_set_busy(node, HM_ROW_propagation_reports, reports->count > 0);
 }
 
 static hm_ms reports_deadline(const struct hm_node *node)
 {
     hm_ms soonest = HM_NEVER;
-    HM_EACH(node->change_reports->items, node->change_reports->count, wait) {
-        hm_ms told = wait->since + NO_QUORUM_MS;
-        hm_ms due = told > node->now && told < wait->until ? told : wait->until;
+    HM_EACH(node->propagation_reports->items, node->propagation_reports->count, wait) {
+        hm_ms reported = wait->since + NO_QUORUM_MS;
+        hm_ms due = reported > node->now && reported < wait->until ? reported : wait->until;
         soonest = hm_min(due, soonest);
     }
     return soonest;
@@ -365,12 +366,12 @@ static hm_ms reports_deadline(const struct hm_node *node)
 
 static void free_reports(struct hm_node *node)
 {
-    HM_FREE_ALL(node->change_reports->items, node->change_reports->count, item,
+    HM_FREE_ALL(node->propagation_reports->items, node->propagation_reports->count, item,
                 hm_free(item->awaited));
 }
 
-const struct hm_subsystem hm_part_change_reports = {
-    .size = sizeof(struct hm_change_reports),
+const struct hm_subsystem hm_subsystem_propagation_reports = {
+    .size = sizeof(struct hm_propagation_reports),
     .deadline = reports_deadline,
     .pump = check_reports,
     .fini = free_reports,

@@ -20,5 +20,5 @@ void hm_propagation_report_on_version(struct hm_node *node, const struct hm_send
 /* Hooks of HM_CALL_MEMBERS, which fetches the list of consumers, and of HM_CALL_VERSION. */
 void hm_propagation_report_members(struct hm_node *node, struct hm_call *call,
                                    const struct hm_message *answer);
-void hm_propagation_report_ask(struct hm_node *node, struct hm_call *call);
+void hm_propagation_report_request(struct hm_node *node, struct hm_call *call);
 void hm_propagation_report_nobody(struct hm_node *node, const struct hm_call *call);

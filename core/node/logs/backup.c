@@ -59,7 +59,7 @@ static void free_backup(struct hm_node *node)
 
 void hm_backup_reader_gone(struct hm_node *node, uint64_t connection)
 {
-    if (node->backup->own.call && node->backup->own.asker.connection == connection) {
+    if (node->backup->own.call && node->backup->own.requester.connection == connection) {
         drop_handout(node, &node->backup->own);
     }
 }
@@ -204,16 +204,16 @@ static bool find_leader(const struct hm_node *node, const struct hm_participant 
            (!hm_id_is_none(&leader) && hm_peers_find(node, &leader, out));
 }
 
-static void ask_leader(struct hm_node *node, struct hm_handout *handout, struct hm_call *call)
+static void query_leader(struct hm_node *node, struct hm_handout *handout, struct hm_call *call)
 {
-    struct hm_message question = HM_MSG(index_query, .call = call->id, .log = handout->query.log);
+    struct hm_message request = HM_MSG(index_query, .call = call->id, .log = handout->query.log);
     const struct hm_participant *participant = hm_logs_find(node->control.logs, handout->query.log);
     if (!participant) {
         fail_handout(node, handout, HM_NOT_FOUND,
                      "the log was deleted during the backup: start the backup again");
     } else if (find_leader(node, participant, &call->peer)) {
         hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
-        hm_io_queue_send(node, &call->peer, &question);
+        hm_io_queue_send(node, &call->peer, &request);
     } else {
         hm_calls_try_at(&node->calls, call, node->now + HM_RETRY_STEP_MS);
     }
@@ -226,8 +226,9 @@ void hm_backup_on_index_query(struct hm_node *node, const struct hm_sender *send
     const struct hm_index_query *query = &message->index_query;
     struct hm_participant *participant =
         node->control.logs ? hm_logs_find(node->control.logs, query->log) : NULL;
-    struct hm_origin asker = {.peer = sender->peer, .call = query->call, .asked = message->kind};
-    uint64_t token = participant ? hm_incoming_open(node, sender, &asker) : 0;
+    struct hm_origin requester = {
+        .peer = sender->peer, .call = query->call, .requested = message->kind};
+    uint64_t token = participant ? hm_incoming_open(node, sender, &requester) : 0;
     if (!token || hm_participant_read(participant, node->now, TOKEN_BIT | token) != HM_OK) {
         hm_incoming_close(node, token);
     }
@@ -279,13 +280,13 @@ static void pump_backup(struct hm_node *node)
 
 /* ---- logs without a local replica ---- */
 
-static void ask_for_piece(struct hm_node *node, struct hm_handout *handout, hm_ms deadline)
+static void request_piece(struct hm_node *node, struct hm_handout *handout, hm_ms deadline)
 {
     struct hm_call *call = renew_call(node, handout, deadline);
-    struct hm_message question = {.kind = HM_MSG_backup_query, .backup_query = handout->query};
-    question.backup_query.call = call->id;
+    struct hm_message request = {.kind = HM_MSG_backup_query, .backup_query = handout->query};
+    request.backup_query.call = call->id;
     hm_calls_try_at(&node->calls, call, node->now + PIECE_MS);
-    hm_io_queue_send(node, &handout->carrier, &question);
+    hm_io_queue_send(node, &handout->carrier, &request);
 }
 
 /* Stores the names as text, because a failed node may soon be removed from the members. */
@@ -305,7 +306,7 @@ static void name_carriers(const struct hm_node *node, struct hm_handout *handout
 
 /* Restarts the transfer with another node, whose replica may have applied a different number of
  * entries. */
-static void ask_next_carrier(struct hm_node *node, struct hm_handout *handout, struct hm_call *call)
+static void try_next_carrier(struct hm_node *node, struct hm_handout *handout, struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log log;
@@ -319,14 +320,14 @@ static void ask_next_carrier(struct hm_node *node, struct hm_handout *handout, s
     if (count) {
         name_carriers(node, handout, carriers, count);
         handout->carrier = carriers[handout->tries++ % count];
-        ask_for_piece(node, handout, call->deadline);
+        request_piece(node, handout, call->deadline);
     } else {
         hm_calls_try_at(&node->calls, call, node->now + HM_RETRY_STEP_MS);
     }
 }
 
-static void take_piece(struct hm_node *node, struct hm_handout *handout,
-                       const struct hm_backup_piece *piece)
+static void handle_piece(struct hm_node *node, struct hm_handout *handout,
+                         const struct hm_backup_piece *piece)
 {
     handout->log = piece->about;
     handout->query.applied = piece->about.applied;
@@ -335,7 +336,7 @@ static void take_piece(struct hm_node *node, struct hm_handout *handout,
     if (handout->state.size == handout->log.bytes) {
         answer_first_piece(node, handout);
     } else {
-        ask_for_piece(node, handout, node->now + ANSWER_MS);
+        request_piece(node, handout, node->now + ANSWER_MS);
     }
 }
 
@@ -344,7 +345,7 @@ static void take_piece(struct hm_node *node, struct hm_handout *handout,
 void hm_backup_send_call(struct hm_node *node, struct hm_call *call)
 {
     struct hm_handout *handout = handout_of(node, call);
-    (handout->fetches ? ask_next_carrier : ask_leader)(node, handout, call);
+    (handout->fetches ? try_next_carrier : query_leader)(node, handout, call);
 }
 
 void hm_backup_call_answered(struct hm_node *node, struct hm_call *call,
@@ -356,7 +357,7 @@ void hm_backup_call_answered(struct hm_node *node, struct hm_call *call,
     }
     if (answer->kind == HM_MSG_backup_piece &&
         hm_backup_is_next(&handout->query, handout->log.bytes, &answer->backup_piece)) {
-        take_piece(node, handout, &answer->backup_piece);
+        handle_piece(node, handout, &answer->backup_piece);
         return;
     }
     if (answer->kind == HM_MSG_answer && answer->answer.status != HM_OK) {
@@ -417,10 +418,10 @@ static void begin_handout(struct hm_node *node, struct hm_handout *handout,
                                   "the contacted node has no replica either");
         return;
     }
-    struct hm_origin asker = handout->asker;
+    struct hm_origin requester = handout->requester;
     hm_incoming_close(node, handout->token);
     drop_handout(node, handout);
-    handout->asker = asker;
+    handout->requester = requester;
     handout->query = *query;
     handout->token = request->token;
     hm_node_set_busy(node, HM_ROW_backup, true);
@@ -451,15 +452,15 @@ static void go_on(struct hm_node *node, struct hm_handout *handout,
 static void read_logs(struct hm_node *node, struct hm_handout *handout,
                       const struct hm_request *request)
 {
-    struct hm_origin asker = *hm_incoming_origin(node, request->token);
-    if (handout->call && (handout->asker.connection != asker.connection ||
-                          !hm_id_equal(&handout->asker.peer.id, &asker.peer.id))) {
+    struct hm_origin requester = *hm_incoming_origin(node, request->token);
+    if (handout->call && (handout->requester.connection != requester.connection ||
+                          !hm_id_equal(&handout->requester.peer.id, &requester.peer.id))) {
         hm_incoming_answer_status(node, request->token, HM_BUSY,
                                   "another backup is in progress on node %s: try again later",
                                   node->config.name.text);
         return;
     }
-    handout->asker = asker;
+    handout->requester = requester;
     (request->message->backup_query.applied ? go_on : begin_handout)(node, handout, request);
 }
 
@@ -484,7 +485,7 @@ void hm_backup_on_query(struct hm_node *node, const struct hm_request *request)
     }
 }
 
-const struct hm_subsystem hm_part_backup = {
+const struct hm_subsystem hm_subsystem_backup = {
     .size = sizeof(struct hm_backup),
     .settle = pump_backup,
     .fini = free_backup,

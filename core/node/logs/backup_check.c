@@ -3,7 +3,7 @@
 #include "core/node/logs/log_records.h"
 #include "core/node/logs/named_logs.h"
 
-static bool lists(const struct hm_backup_head *head, uint32_t log, const struct hm_name *name)
+static bool lists_log(const struct hm_backup_head *head, uint32_t log, const struct hm_name *name)
 {
     const struct hm_log_name *found = HM_FIND(head->logs, head->logs_count, one, one->log == log);
     return found && hm_name_equal(&found->name, name);
@@ -21,7 +21,7 @@ static bool has_all_logs(const struct hm_backup_check *check)
     uint32_t found = 1;
     uint32_t given_up = 0;
     while (hm_log_records_next(records, &at, &arena, &log)) {
-        bool is_listed = lists(&check->file.head, log.record.id, &log.name);
+        bool is_listed = lists_log(&check->file.head, log.record.id, &log.name);
         found += is_listed;
         given_up += !is_listed && log.record.id & HM_ROLE_LOG_BIT;
     }

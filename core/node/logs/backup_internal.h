@@ -9,7 +9,7 @@ struct hm_handout {
      * deadline, the waiting request fails; if no request is waiting, the reader is considered
      * gone. 0: there is no reader. */
     uint64_t call;
-    struct hm_origin asker;       /* the reader, as of its last request */
+    struct hm_origin requester;   /* the reader, as of its last request */
     uint64_t token;               /* the request that awaits a response; 0: none */
     struct hm_backup_query query; /* that request; if `fetches`, the next request to `carrier` */
     struct hm_backup_log log;     /* the snapshot's metadata; `applied` 0: no snapshot yet */

@@ -21,7 +21,7 @@
 struct hm_log_admin {
     hm_ms role_logs_at; /* when to check next whether the logs of this node's roles exist */
     uint64_t settled;   /* the generation in which all logs were recovered or recreated */
-    bool said_full;     /* the error that a role's log exceeds the limit was logged */
+    bool limit_logged;  /* the error that a role's log exceeds the limit was logged */
 };
 
 static bool must_pass_on(const struct hm_node *node)
@@ -107,20 +107,20 @@ static uint32_t first_voters(const struct hm_node *node, const char *role, struc
 
 /* Logs the limit once. Clusters from early releases can have more than HM_MADE_MAX user-created
  * logs. */
-static void say_full(struct hm_node *node, const struct hm_name *name)
+static void report_log_limit(struct hm_node *node, const struct hm_name *name)
 {
-    if (!node->log_admin->said_full) {
+    if (!node->log_admin->limit_logged) {
         hm_io_queue_log(
             node, HM_LOG_ERROR, "cannot create the log of a role: too many logs",
             "log=%s logs=%u consequence=\"the role is inactive until a log is deleted\"",
             name->text, LOGS_MAX);
     }
-    node->log_admin->said_full = true;
+    node->log_admin->limit_logged = true;
 }
 
 /* Creates the log of a role. The initial voters are the voters that have the role, or this node
  * if there are none. If several nodes try concurrently, the first proposal succeeds. */
-static void found_role_log(struct hm_node *node, const char *role)
+static void create_role_log(struct hm_node *node, const char *role)
 {
     struct hm_name name = hm_named_logs_name_of_role(role);
     struct hm_voter voters[HM_RAFT_VOTERS_MAX];
@@ -130,7 +130,7 @@ static void found_role_log(struct hm_node *node, const char *role)
         return;
     }
     if (hm_log_records_count(&node->view->records) >= LOGS_MAX) {
-        say_full(node, &name);
+        report_log_limit(node, &name);
         return;
     }
     struct hm_log_record record = {.id = hm_named_logs_id_of_role(role),
@@ -200,7 +200,7 @@ static bool stays_alone(const struct hm_node *node)
 
 /* Creates the missing logs of this node's roles. After a recovery, the survivor first updates
  * the records of the existing logs. */
-static void found_role_logs(struct hm_node *node)
+static void create_role_logs(struct hm_node *node)
 {
     if (node->phase != HM_PHASE_MEMBER || node->now < node->log_admin->role_logs_at ||
         !hm_raft_has_quorum(node->control.raft, node->now)) {
@@ -210,7 +210,7 @@ static void found_role_logs(struct hm_node *node)
     go_on_with_logs(node);
     for (size_t i = 0; i < node->config.module_count; i++) {
         if (node->modules[i].log) {
-            found_role_log(node, node->modules[i].module->roles[0]);
+            create_role_log(node, node->modules[i].module->roles[0]);
         }
     }
 }
@@ -228,7 +228,7 @@ static void create_log(struct hm_node *node, const struct hm_request *request)
         .keep_entries = create->keep_entries ? create->keep_entries : HM_KEEP_ENTRIES,
         .keep_bytes = create->keep_bytes ? create->keep_bytes : KEEP_BYTES,
         .generation = node->generation,
-        .asked = create->asked,
+        .requested = create->requested,
         .voters = voters,
         .voters_count = first_voters(node, NULL, voters)};
     if (!hm_name_is_label(&name)) {
@@ -246,7 +246,7 @@ static void create_log(struct hm_node *node, const struct hm_request *request)
                                   "a log can retain at most %u entries and %u bytes",
                                   HM_KEEP_ENTRIES_MAX, HM_KEEP_BYTES_MAX);
     } else if (hm_log_records_find(&node->view->records, &name, &arena, &known)) {
-        bool ours = create->asked && known.record.asked == create->asked;
+        bool ours = create->requested && known.record.requested == create->requested;
         hm_incoming_answer_status(node, token, ours ? HM_OK : HM_EXISTS, "log %s %s", name.text,
                                   ours ? "was created" : "already exists");
     } else if (hm_log_records_count(&node->view->records) >= HM_MADE_MAX) {
@@ -263,13 +263,14 @@ static void create_log(struct hm_node *node, const struct hm_request *request)
 }
 
 /* If a control node fails, the forwarding node retries with another control node, although the
- * log may already have been created. The random idempotency key `asked` identifies the retry. */
+ * log may already have been created. The random idempotency key `requested` identifies the retry.
+ */
 void hm_log_admin_on_create(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_message onward = *request->message;
     if (must_pass_on(node)) {
-        onward.log_create.asked =
-            onward.log_create.asked ? onward.log_create.asked : hm_random_u64(&node->random);
+        onward.log_create.requested = onward.log_create.requested ? onward.log_create.requested
+                                                                  : hm_random_u64(&node->random);
         hm_outgoing_forward(node, request->token, &onward);
     } else {
         create_log(node, request);
@@ -357,17 +358,17 @@ void hm_log_admin_change(struct hm_node *node, const struct hm_request *request)
             "node %s cannot store logs, because it does not have the control role",
             change->node.text);
     } else {
-        struct hm_node_ref kept_out[HM_RAFT_VOTERS_MAX];
+        struct hm_node_ref excluded_nodes[HM_RAFT_VOTERS_MAX];
         uint32_t count = 0;
         for (uint32_t i = 0; i < record->excluded_count; i++) {
             if (!hm_id_equal(&record->excluded[i].id, &member->id)) {
-                kept_out[count++] = record->excluded[i];
+                excluded_nodes[count++] = record->excluded[i];
             }
         }
         if (change->what == HM_LOG_CHANGE_REMOVE && count < HM_RAFT_VOTERS_MAX) {
-            kept_out[count++].id = member->id;
+            excluded_nodes[count++].id = member->id;
         }
-        record->excluded = kept_out;
+        record->excluded = excluded_nodes;
         record->excluded_count = count;
         if (change->what == HM_LOG_CHANGE_REMOVE && !has_carrier(node, &log)) {
             hm_incoming_answer_status(node, token, HM_DENIED,
@@ -441,8 +442,8 @@ void hm_log_admin_reply_members(struct hm_node *node, uint64_t token, const stru
 
 /* ---- list ---- */
 
-static void describe(const struct hm_node *node, const struct hm_named *named,
-                     struct hm_log_info *info)
+static void describe_log(const struct hm_node *node, const struct hm_named *named,
+                         struct hm_log_info *info)
 {
     const struct hm_replica *replica = hm_participant_replica(named->participant);
     struct hm_id leader = hm_raft_leader(named->upkeep.raft);
@@ -481,8 +482,8 @@ void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct 
                                      .id = log.record.id,
                                      .keep_entries = log.record.keep_entries,
                                      .keep_bytes = log.record.keep_bytes};
-        if (named && !hm_named_logs_is_kept_out(node, named)) {
-            describe(node, named, info);
+        if (named && !hm_named_logs_is_excluded(node, named)) {
+            describe_log(node, named, info);
         }
     }
     hm_incoming_answer(node, token, &message);
@@ -494,7 +495,7 @@ static void tick_log_admin(struct hm_node *node)
         hm_named_logs_event_log(node)->upkeep.alone = stays_alone(node);
         hm_voter_selection_tick(node, &hm_named_logs_event_log(node)->upkeep);
     }
-    found_role_logs(node);
+    create_role_logs(node);
 }
 
 static hm_ms log_admin_deadline(const struct hm_node *node)
@@ -503,7 +504,7 @@ static hm_ms log_admin_deadline(const struct hm_node *node)
     return leads ? hm_named_logs_event_log(node)->upkeep.look_at : HM_NEVER;
 }
 
-const struct hm_subsystem hm_part_log_admin = {
+const struct hm_subsystem hm_subsystem_log_admin = {
     .size = sizeof(struct hm_log_admin),
     .needs = HM_NEEDS_LOG,
     .tick = tick_log_admin,

@@ -13,4 +13,4 @@ void hm_log_clock_put(struct hm_buf *out, uint64_t time_ms);
 /* Decodes a message log_clock. Returns false and leaves `time_ms` unchanged if `data` is not
  * such a message. */
 bool hm_log_clock_get(struct hm_bytes data, uint64_t *time_ms);
-bool hm_log_clock_is_question(struct hm_bytes data);
+bool hm_log_clock_is_query(struct hm_bytes data);

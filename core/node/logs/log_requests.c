@@ -73,7 +73,7 @@ static const struct hm_name *name_of(struct hm_message *message)
     return heading_of(message).name;
 }
 
-static bool asks_events(const struct hm_message *message)
+static bool targets_event_log(const struct hm_message *message)
 {
     return message->kind == HM_MSG_log_query && hm_name_is(&message->log_query.name, HM_EVENT_LOG);
 }
@@ -83,9 +83,9 @@ static bool asks_events(const struct hm_message *message)
 static const struct hm_named *log_of(const struct hm_node *node, struct hm_message *message)
 {
     const struct hm_name *name = name_of(message);
-    return !asks_events(message) ? hm_named_logs_find(node, name)
-           : node->control.logs  ? hm_named_logs_event_log(node)
-                                 : NULL;
+    return !targets_event_log(message) ? hm_named_logs_find(node, name)
+           : node->control.logs        ? hm_named_logs_event_log(node)
+                                       : NULL;
 }
 
 /* Decodes the request of a call. `out` points into the call. */
@@ -147,7 +147,7 @@ void hm_log_calls_expired(struct hm_node *node, const struct hm_call *call)
                 : "; the entry may still be committed. A retry with the same session and seq does "
                   "not create a duplicate");
     }
-    bool is_cut_off = node->log_calls->is_cut_off || asks_events(&message);
+    bool is_cut_off = node->log_calls->is_cut_off || targets_event_log(&message);
     end_call(node, call->id, HM_OK);
     node->log_calls->is_cut_off = is_cut_off;
 }
@@ -264,7 +264,7 @@ static void query_here(struct hm_node *node, const struct hm_call *call,
         hm_leader_query_answer(node, question, &time);
         outcome.data = hm_buf_view(&time);
         end_with_outcome(node, call, &outcome);
-    } else if (hm_log_clock_is_question(question)) {
+    } else if (hm_log_clock_is_query(question)) {
         hm_log_clock_put(&time, hm_log_clock_now(node, named));
         outcome.data = hm_buf_view(&time);
         end_with_outcome(node, call, &outcome);
@@ -345,7 +345,7 @@ static bool next_stop(struct hm_node *node, const struct hm_call *call, const st
     if (!node->control.logs) {
         return hm_outgoing_pick_control(node, role, call->attempt, out);
     }
-    if (!named || hm_named_logs_is_kept_out(node, named)) {
+    if (!named || hm_named_logs_is_excluded(node, named)) {
         return pick_carrier(node, log, call->attempt, out);
     }
     struct hm_id leader = hm_raft_leader(named->upkeep.raft);
@@ -355,7 +355,7 @@ static bool next_stop(struct hm_node *node, const struct hm_call *call, const st
 
 /* Replaces the request of a call, and retries the call immediately. Invalidates all data that
  * was decoded from the old request. */
-static void rewrite(struct hm_node *node, struct hm_call *call, struct hm_message *message)
+static void rewrite_request(struct hm_node *node, struct hm_call *call, struct hm_message *message)
 {
     struct hm_buf changed = {0};
     hm_message_encode(&changed, message);
@@ -367,22 +367,22 @@ static void rewrite(struct hm_node *node, struct hm_call *call, struct hm_messag
 
 /* Binds an append to the log that had the name when the append arrived. Otherwise, if the log is
  * deleted and its name is reused, a retry would append the entry to the wrong log. */
-static void pin(struct hm_node *node, struct hm_call *call, struct hm_message *message,
-                uint32_t log)
+static void pin_log(struct hm_node *node, struct hm_call *call, struct hm_message *message,
+                    uint32_t log)
 {
     message->log_write.log = log;
-    rewrite(node, call, message);
+    rewrite_request(node, call, message);
 }
 
 /* ---- sessions for appends that have none ---- */
 
 /* Assigns one of this node's sessions to the append. `log_ms` is the log's time, or HM_NEVER if
  * it is unknown. Returns false if no session is available. */
-static bool take_session(struct hm_node *node, struct hm_call *call, struct hm_log_write *write,
-                         uint64_t log_ms)
+static bool assign_session(struct hm_node *node, struct hm_call *call, struct hm_log_write *write,
+                           uint64_t log_ms)
 {
-    bool taken = hm_client_sessions_take(&node->log_calls->sessions, &node->log_calls->random,
-                                         node->now, &write->name, log_ms, &call->request_id);
+    bool taken = hm_client_sessions_assign(&node->log_calls->sessions, &node->log_calls->random,
+                                           node->now, &write->name, log_ms, &call->request_id);
     write->session = call->request_id.session;
     write->seq = call->request_id.seq;
     return taken;
@@ -392,8 +392,8 @@ static bool take_session(struct hm_node *node, struct hm_call *call, struct hm_l
 static void begin_session(struct hm_node *node, struct hm_call *call, struct hm_message *message,
                           uint64_t log_ms)
 {
-    if (take_session(node, call, &message->log_write, log_ms)) {
-        rewrite(node, call, message);
+    if (assign_session(node, call, &message->log_write, log_ms)) {
+        rewrite_request(node, call, message);
     } else {
         end_with_status(node, call, HM_FULL, "too many writes from this node are pending");
     }
@@ -401,8 +401,8 @@ static void begin_session(struct hm_node *node, struct hm_call *call, struct hm_
 
 /* Queries a node for the log's time, in a separate call. If there is no response, the query is
  * repeated when the append is retried. */
-static void ask_time(struct hm_node *node, struct hm_call *append, const struct hm_peer *to,
-                     const struct hm_name *log)
+static void query_log_time(struct hm_node *node, struct hm_call *append, const struct hm_peer *to,
+                           const struct hm_name *log)
 {
     HM_LOCAL(hm_buf, question);
     hm_log_clock_put(&question, 0);
@@ -447,7 +447,7 @@ static bool is_meant(struct hm_node *node, struct hm_call *call, const struct hm
 {
     uint32_t log = message->log_write.log;
     if (log == 0 && named) {
-        pin(node, call, message, named->id);
+        pin_log(node, call, message, named->id);
         return false;
     }
     if (log == 0 || (named && named->id == log)) {
@@ -464,7 +464,7 @@ static bool is_meant(struct hm_node *node, struct hm_call *call, const struct hm
 
 /* Only control nodes know the ids of logs. Any other node therefore queries a control node for
  * the id before it sends the entry. */
-static void ask_number(struct hm_node *node, struct hm_call *call, const struct hm_name *name)
+static void query_log_id(struct hm_node *node, struct hm_call *call, const struct hm_name *name)
 {
     struct hm_peer to;
     if (hm_outgoing_pick_control(node, NULL, call->attempt, &to)) {
@@ -492,7 +492,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
         return;
     }
     if (writes && !node->control.logs && !role && message->log_write.log == 0) {
-        ask_number(node, call, name_of(message));
+        query_log_id(node, call, name_of(message));
     } else if (!named && role && is_role_vacant(node, role)) {
         end_with_status(node, call, HM_UNREACHABLE,
                         "no node in this cluster has role %s: add it to the control nodes with "
@@ -515,7 +515,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
     } else if (!next_stop(node, call, name_of(message), named, &to)) {
         return; /* retried soon */
     } else if (needs_session) {
-        ask_time(node, call, &to, name_of(message));
+        query_log_time(node, call, &to, name_of(message));
     } else {
         call->peer = to;
         hm_calls_try_at(&node->calls, call, node->now + REMOTE_MS);
@@ -540,7 +540,7 @@ void hm_log_calls_send(struct hm_node *node, struct hm_call *call)
     try_call(node, call, &message);
 }
 
-/* Handles the response to ask_number(), which may arrive late. */
+/* Handles the response to query_log_id(), which may arrive late. */
 static void on_number(struct hm_node *node, struct hm_call *call,
                       const struct hm_log_listed *listed)
 {
@@ -548,7 +548,7 @@ static void on_number(struct hm_node *node, struct hm_call *call,
     struct hm_message message;
     decode_call(call, &arena, &message);
     if (listed->logs_count == 1 && message.log_write.log == 0) {
-        pin(node, call, &message, listed->logs[0].id);
+        pin_log(node, call, &message, listed->logs[0].id);
     }
 }
 
@@ -572,23 +572,23 @@ void hm_log_calls_answered(struct hm_node *node, struct hm_call *call,
 
 /* Returns true if the requester is a plain host that has signed its stream. Only such requesters
  * are counted by key. */
-static bool is_plain_host(const struct hm_origin *asker)
+static bool is_plain_host(const struct hm_origin *requester)
 {
-    return asker && asker->of_key;
+    return requester && requester->of_key;
 }
 
 /* Returns true if `bytes` more would exceed the requesting host's quota of bytes in flight. */
 static bool exceeds_host_share(struct hm_node *node, uint64_t token, size_t bytes)
 {
-    const struct hm_origin *asker = hm_incoming_origin(node, token);
-    if (!is_plain_host(asker) || node->log_calls->bytes + bytes <= HOST_BYTES_MAX) {
+    const struct hm_origin *requester = hm_incoming_origin(node, token);
+    if (!is_plain_host(requester) || node->log_calls->bytes + bytes <= HOST_BYTES_MAX) {
         return false;
     }
     for (size_t i = 0; i < node->calls.count; i++) {
         const struct hm_call *call = hm_calls_at(&node->calls, i);
         const struct hm_origin *other =
             call->kind == HM_CALL_LOG ? hm_incoming_origin(node, call->user) : NULL;
-        bytes += other && other->of_key == asker->of_key ? call->message.size : 0;
+        bytes += other && other->of_key == requester->of_key ? call->message.size : 0;
     }
     return bytes > HOST_BYTES_MAX;
 }
@@ -612,13 +612,13 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
         return;
     }
     uint8_t *hops = heading_of(&onward).hops;
-    uint32_t wait_ms = *hops                                                 ? PASSED_ON_MS
-                       : node->log_calls->is_cut_off && asks_events(message) ? CUT_OFF_MS
-                                                                             : ANSWER_MS;
+    uint32_t wait_ms = *hops                                                       ? PASSED_ON_MS
+                       : node->log_calls->is_cut_off && targets_event_log(message) ? CUT_OFF_MS
+                                                                                   : ANSWER_MS;
     struct hm_call *call = hm_calls_add(&node->calls, HM_CALL_LOG, token, node->now + wait_ms);
     if (own) {
-        (void)take_session(node, call, &onward.log_write,
-                           HM_NEVER); /* without a session, the append waits for the log's time */
+        (void)assign_session(node, call, &onward.log_write,
+                             HM_NEVER); /* without a session, the append waits for the log's time */
     }
     const struct hm_named *named = writes ? hm_named_logs_find(node, name_of(&onward)) : NULL;
     if (named && onward.log_write.log == 0) {
@@ -638,7 +638,7 @@ static void read_locally(struct hm_node *node, const struct hm_request *request)
     struct hm_message onward = *request->message;
     struct hm_log_read *read = &onward.log_read;
     const struct hm_named *named = hm_named_logs_find(node, &read->name);
-    if (named && !hm_named_logs_is_kept_out(node, named)) {
+    if (named && !hm_named_logs_is_excluded(node, named)) {
         hm_log_reads_wait(node, request, named);
         return;
     }
@@ -646,11 +646,11 @@ static void read_locally(struct hm_node *node, const struct hm_request *request)
     begin_call(node, request->token, &onward);
 }
 
-static void list(struct hm_node *node, const struct hm_request *request)
+static void list_logs(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_name *name = &request->message->log_list.name;
     const struct hm_named *named = hm_named_logs_find(node, name);
-    if (!name->size || (named && !hm_named_logs_is_kept_out(node, named))) {
+    if (!name->size || (named && !hm_named_logs_is_excluded(node, named))) {
         hm_log_admin_reply_logs(node, request->token, named);
     } else {
         begin_call(node, request->token, request->message);
@@ -700,12 +700,12 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
     } else if (message->kind == HM_MSG_log_change &&
                message->log_change.what > HM_LOG_CHANGE_SNAPSHOT) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");
-    } else if (asks_events(message) && !hm_leader_query_is_allowed(node, request)) {
+    } else if (targets_event_log(message) && !hm_leader_query_is_allowed(node, request)) {
         return;
     } else if (knows_nobody || ((record || lists) && !has_event_log(node))) {
         hm_outgoing_forward(node, request->token, message);
     } else if (lists) {
-        list(node, request);
+        list_logs(node, request);
     } else if (local) {
         read_locally(node, request);
     } else if (record) {
@@ -725,7 +725,7 @@ static void free_log_calls(struct hm_node *node)
     hm_client_sessions_fini(&node->log_calls->sessions);
 }
 
-const struct hm_subsystem hm_part_log_calls = {
+const struct hm_subsystem hm_subsystem_log_calls = {
     .size = sizeof(struct hm_log_calls),
     .start = start_log_calls,
     .fini = free_log_calls,

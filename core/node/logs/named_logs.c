@@ -39,7 +39,7 @@ struct hm_named *hm_named_logs_find(const struct hm_node *node, const struct hm_
     return found ? *found : NULL;
 }
 
-bool hm_named_logs_is_kept_out(const struct hm_node *node, const struct hm_named *named)
+bool hm_named_logs_is_excluded(const struct hm_node *node, const struct hm_named *named)
 {
     return hm_raft_role(named->upkeep.raft) != HM_RAFT_LEADER &&
            HM_FIND(named->upkeep.excluded, named->upkeep.excluded_count, id,
@@ -164,8 +164,8 @@ static struct hm_named *open_log(struct hm_node *node, const struct hm_log_recor
 
 /* Initializes the log if this node is among the voters in its record. Otherwise, or if the log
  * is already initialized, the node waits for the leader. */
-static void found_if_named(struct hm_node *node, struct hm_named *named,
-                           const struct hm_log_record *record)
+static void bootstrap_if_voter(struct hm_node *node, struct hm_named *named,
+                               const struct hm_log_record *record)
 {
     if (hm_raft_bootstrap_with(named->upkeep.raft, node->now, record->generation, record->voters,
                                record->voters_count) == HM_OK) {
@@ -251,7 +251,7 @@ static void follow_record(struct hm_node *node, const struct hm_listed_log *log)
         hm_io_queue_log(node, HM_LOG_INFO, "log opened", "log=%s id=%u", named->name.text,
                         named->id);
     }
-    found_if_named(node, named, record);
+    bootstrap_if_voter(node, named, record);
     recover_if_left(node, named, record);
 }
 
@@ -298,8 +298,8 @@ void hm_named_logs_sync(struct hm_node *node)
 
 /* ---- effects and timers ---- */
 
-static void take_notice(struct hm_node *node, struct hm_named *named,
-                        const struct hm_log_effect *effect)
+static void handle_notice(struct hm_node *node, struct hm_named *named,
+                          const struct hm_log_effect *effect)
 {
     if (effect->notice == HM_RAFT_ROLE_CHANGED &&
         hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER) {
@@ -320,7 +320,7 @@ void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *e
     }
     switch (effect->kind) {
     case HM_LOG_NOTICE:
-        take_notice(node, named, effect);
+        handle_notice(node, named, effect);
         break;
     case HM_LOG_BROKEN:
         hm_io_queue_log(
@@ -396,7 +396,7 @@ bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *n
     size_t count, voting = 0, there = 0;
     const struct hm_voter *voters = hm_raft_voters(named->upkeep.raft, &count);
     if (hm_raft_has_quorum(named->upkeep.raft, node->now) ||
-        hm_named_logs_is_kept_out(node, named) ||
+        hm_named_logs_is_excluded(node, named) ||
         !hm_log_records_of_id(&node->view->records, named->id, &arena, &log)) {
         return false;
     }
@@ -511,7 +511,7 @@ void hm_named_logs_on_state_replaced(struct hm_node *node)
     node->named_logs->synced_index = 0;
 }
 
-const struct hm_subsystem hm_part_named_logs = {
+const struct hm_subsystem hm_subsystem_named_logs = {
     .size = sizeof(struct hm_named_logs),
     .needs = HM_NEEDS_LOG,
     .tick = tick_named,

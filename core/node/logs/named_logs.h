@@ -39,7 +39,7 @@ struct hm_named *hm_named_logs_find(const struct hm_node *node, const struct hm_
 struct hm_named *hm_named_logs_at(const struct hm_node *node, uint32_t id);
 /* Returns true if `log remove` has excluded this node and the node is no longer the log's
  * leader. The local replica is then outdated. */
-bool hm_named_logs_is_kept_out(const struct hm_node *node, const struct hm_named *named);
+bool hm_named_logs_is_excluded(const struct hm_node *node, const struct hm_named *named);
 /* Recovers a named log, which continues in `generation` with this node as its only voter.
  * Returns the result of hm_participant_recover(). */
 HM_MUST_USE enum hm_status hm_named_logs_recover(struct hm_node *node, struct hm_named *named,

@@ -10,6 +10,6 @@ uint32_t hm_feature_level(const struct hm_node *node);
  * which raises the level. The few nodes that follow feed `state` then query the level soon,
  * because DNS zones wait for it. */
 void hm_feature_level_expect(struct hm_node *node);
-/* Handles the messages level_ask and level_tell. */
+/* Handles the messages level_query and level_reply. */
 void hm_feature_level_on_message(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);

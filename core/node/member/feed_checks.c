@@ -20,9 +20,9 @@
 
 struct hm_feed_checks {
     struct feed_check {
-        struct hm_place good;  /* events up to this position are verified */
-        struct hm_place known; /* this node's position at the time of the check */
-        unsigned ahead;        /* consecutive responses that were behind `known` */
+        struct hm_feed_position good;  /* events up to this position are verified */
+        struct hm_feed_position known; /* this node's position at the time of the check */
+        unsigned ahead;                /* consecutive responses that were behind `known` */
     } items[HM_FEED_COUNT];
     hm_ms check_at;
     unsigned silent; /* consecutive unanswered checks */
@@ -44,12 +44,12 @@ bool hm_feed_checks_are_silent(const struct hm_node *node)
     return node->feed_checks->silent > SILENT;
 }
 
-static void ask_control(struct hm_node *node, uint8_t number, const struct hm_peer *control)
+static void query_control(struct hm_node *node, uint8_t number, const struct hm_peer *control)
 {
     struct feed_check *check = &node->feed_checks->items[number];
-    struct hm_place *good = &check->good;
+    struct hm_feed_position *good = &check->good;
     const struct hm_feed *feed = &node->feeds[number];
-    struct hm_place first = hm_feed_place_at(feed, feed->first_held - 1);
+    struct hm_feed_position first = hm_feed_position_at(feed, feed->first_held - 1);
     if (hm_feed_is_ahead(first, *good) || hm_feed_is_ahead(*good, feed->place)) {
         *good = first; /* the feed was restarted, or has dropped events */
     }
@@ -63,21 +63,22 @@ static void ask_control(struct hm_node *node, uint8_t number, const struct hm_pe
 /* Reads verified events again, because control nodes that were rolled back assign the same
  * positions to different events. This is a separate pull, because a control node that no longer
  * retains these events returns no events at all. */
-static void ask_back(struct hm_node *node, uint8_t number, const struct hm_peer *control)
+static void reread_events(struct hm_node *node, uint8_t number, const struct hm_peer *control)
 {
     const struct feed_check *check = &node->feed_checks->items[number];
     const struct hm_feed *feed = &node->feeds[number];
     if (check->good.position >= feed->first_held && !check->ahead &&
         node->now >= node->strict_until) {
         uint64_t held = check->good.position - feed->first_held + 1;
-        struct hm_place after = hm_feed_place_at(feed, check->good.position - hm_min(held, BACK));
+        struct hm_feed_position after =
+            hm_feed_position_at(feed, check->good.position - hm_min(held, BACK));
         hm_io_queue_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = after));
     }
 }
 
 /* Reloads both the members and the records, because a recently restarted feed retains no events
  * in which a difference could be detected. */
-static void begin_anew(struct hm_node *node)
+static void reload_state(struct hm_node *node)
 {
     HM_EACH(node->feed_checks->items, HM_FEED_COUNT, check) {
         *check = (struct feed_check){0};
@@ -114,8 +115,8 @@ static void tick_checks(struct hm_node *node)
             checks->items[i].known = node->feeds[i].place;
         }
         if (is_checked(node, i)) {
-            ask_control(node, i, &control);
-            ask_back(node, i, &control);
+            query_control(node, i, &control);
+            reread_events(node, i, &control);
         }
     }
 }
@@ -144,22 +145,23 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
             "feed=%s reason=\"the events differ from the control plane's events: a machine is "
             "compromised\" next=\"resynchronizing, and trusting only control nodes for an hour\"",
             range->feed == HM_FEED_STATE ? "state" : "members");
-        begin_anew(node);
+        reload_state(node);
         return;
     }
     if (check->ahead) {
         node->feed_checks->check_at = node->now + AGAIN_MS;
     }
-    struct hm_place end = hm_feed_place_at(feed, range->after.position + range->events_count);
+    struct hm_feed_position end =
+        hm_feed_position_at(feed, range->after.position + range->events_count);
     if (range->after.position <= check->good.position && hm_feed_is_ahead(end, check->good)) {
         check->good = end;
         if (hm_feed_is_ahead(feed->place, end)) {
-            ask_control(node, range->feed, from); /* the events did not fit into one response */
+            query_control(node, range->feed, from); /* the events did not fit into one response */
         }
     }
 }
 
-const struct hm_subsystem hm_part_feed_checks = {
+const struct hm_subsystem hm_subsystem_feed_checks = {
     .size = sizeof(struct hm_feed_checks),
     .phases = HM_IN(MEMBER),
     .tick = tick_checks,

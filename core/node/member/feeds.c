@@ -12,9 +12,9 @@
 #include "core/wire/signatures.h"
 
 #define LEAP_EVENTS   1000u /* a node that lags by more member events fetches a new slice */
-#define ASK_MS        1000u /* interval between pulls of rejected events from control nodes */
+#define REQUEST_MS    1000u /* interval between pulls of rejected events from control nodes */
 #define FORGERIES_MAX 100u  /* invalid signatures per interval, after which verification stops */
-#define ASKS          2u    /* unanswered pulls before the feed is restarted */
+#define REQUESTS      2u    /* unanswered pulls before the feed is restarted */
 
 /* Events that this node has rejected. They may be genuine: the signer may be a control node that
  * this node does not know yet, or an event may be unsigned because its control node published it
@@ -26,7 +26,7 @@ struct hm_refused_events {
     } items[HM_FEED_COUNT];
     uint32_t forgeries;
     bool is_from_control; /* hm_feed_input() is handling a stream that a control node signed */
-    hm_ms ask_at;         /* 0: no event was rejected recently */
+    hm_ms request_at;     /* 0: no event was rejected recently */
 };
 
 void hm_feeds_on_message(struct hm_node *node, const struct hm_sender *sender,
@@ -41,7 +41,8 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_sender *sender,
     /* A control node that may lag behind the log ignores a pull from a later position. Otherwise
      * the requester would conclude that its own events are invalid (feed_checks.c). */
     if (message->kind == HM_MSG_feed_pull && node->is_control && !hm_generation_knows_log(node) &&
-        hm_feed_is_ahead(message->feed_pull.after, hm_feed_place(&node->feeds[number]))) {
+        hm_feed_is_ahead(message->feed_pull.after,
+                         hm_feed_current_position(&node->feeds[number]))) {
         return;
     }
     if (hm_policy_of(message->kind)->quotas & HM_QUOTA_REPLIES &&
@@ -102,7 +103,7 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
     if (members) {
         /* Rate-limit the refresh: a control node without a quorum may return a slice that is
          * already outdated. */
-        hm_known_members_refresh_limited(node, ASK_MS);
+        hm_known_members_refresh_limited(node, REQUEST_MS);
     } else {
         hm_initial_sync_start(node, true);
     }
@@ -128,8 +129,8 @@ static bool accept_event(void *context, uint8_t feed, const struct hm_event *eve
     }
     node->dropped++;
     refused->items[feed].position = position;
-    if (!refused->ask_at) { /* spreads the pulls to about 1000 per second */
-        refused->ask_at = node->now + 1 + hm_random_below(&node->random, node->view->total + 1);
+    if (!refused->request_at) { /* spreads the pulls to about 1000 per second */
+        refused->request_at = node->now + 1 + hm_random_below(&node->random, node->view->total + 1);
     }
     return false;
 }
@@ -137,24 +138,24 @@ static bool accept_event(void *context, uint8_t feed, const struct hm_event *eve
 /* Pulls the rejected events from a control node, unless they have arrived meanwhile. If no
  * control node responds, this node's list of control nodes may be outdated, and restarting the
  * feed discovers the current control nodes. */
-static void ask_for_refused(struct hm_node *node)
+static void pull_refused_events(struct hm_node *node)
 {
     struct hm_refused_events *refused = node->refused_events;
     struct hm_peer control;
-    if (!refused->ask_at || node->now < refused->ask_at) {
+    if (!refused->request_at || node->now < refused->request_at) {
         return;
     }
-    refused->ask_at = refused->forgeries = 0;
+    refused->request_at = refused->forgeries = 0;
     for (uint8_t feed = 0; feed < HM_FEED_COUNT; feed++) {
         struct refused *one = &refused->items[feed];
-        struct hm_place place = hm_feed_place(&node->feeds[feed]);
+        struct hm_feed_position place = hm_feed_current_position(&node->feeds[feed]);
         if (one->position) {
-            refused->ask_at =
-                node->now + ASK_MS + hm_random_below(&node->random, node->view->total + 1);
+            refused->request_at =
+                node->now + REQUEST_MS + hm_random_below(&node->random, node->view->total + 1);
         }
         if (one->position <= place.position) {
             one->asks = 0;
-        } else if (one->asks++ == ASKS) {
+        } else if (one->asks++ == REQUESTS) {
             one->asks = 0;
             feed_is_behind(node, feed);
         } else if (hm_trust_pick_control(node, &control)) {
@@ -166,19 +167,19 @@ static void ask_for_refused(struct hm_node *node)
 
 static hm_ms refused_deadline(const struct hm_node *node)
 {
-    return node->refused_events->ask_at ? node->refused_events->ask_at : HM_NEVER;
+    return node->refused_events->request_at ? node->refused_events->request_at : HM_NEVER;
 }
 
-const struct hm_subsystem hm_part_refused_events = {
+const struct hm_subsystem hm_subsystem_refused_events = {
     .size = sizeof(struct hm_refused_events),
     .phases = HM_IN_CLUSTER,
-    .tick = ask_for_refused,
+    .tick = pull_refused_events,
     .deadline = refused_deadline,
 };
 
 /* ---- part hooks ---- */
 
-static void post(void *context, const struct hm_peer *to, struct hm_bytes messages)
+static void send_payload(void *context, const struct hm_peer *to, struct hm_bytes messages)
 {
     hm_io_queue_send_bytes(context, to, messages);
 }
@@ -187,7 +188,7 @@ static void post(void *context, const struct hm_peer *to, struct hm_bytes messag
  * may receive it. */
 static void pump_feeds(struct hm_node *node)
 {
-    struct hm_datagram_batches parcels = {.post = post, .context = node};
+    struct hm_datagram_batches parcels = {.post = send_payload, .context = node};
     for (unsigned feed = 0; feed < HM_FEED_COUNT; feed++) {
         struct hm_effect effect;
         while (hm_outbox_pop(&node->feeds[feed].outbox, &effect)) {
@@ -238,7 +239,7 @@ static void free_feeds(struct hm_node *node)
     }
 }
 
-const struct hm_subsystem hm_part_feeds = {
+const struct hm_subsystem hm_subsystem_feeds = {
     .start = start_feeds,
     .phases = HM_IN_CLUSTER,
     .tick = tick_feeds,

@@ -14,16 +14,16 @@
 
 #include <stdio.h>
 
-#define ASK_EVERY_MS   500u
-#define ANSWER_KEPT_MS 60000u /* an isolated node sends another join sooner than this */
-#define WAITING_MS     3000u  /* between two joins to `survivor` */
-#define DOUBT_MS       5000u  /* delay after a response without a newer generation */
+#define QUERY_INTERVAL_MS   500u
+#define ANSWER_RETENTION_MS 60000u /* an isolated node sends another join sooner than this */
+#define WAITING_MS          3000u  /* between two joins to `survivor` */
+#define DOUBT_MS            5000u  /* delay after a response without a newer generation */
 
 /* A zeroed struct is a valid initial state. */
-struct hm_follow_recovery {
+struct hm_generation_change {
     uint64_t first_call; /* `first_call` to `call` identify the latest joins; 0: none */
     uint64_t call;
-    hm_ms ask_at;     /* earliest time for the next join */
+    hm_ms request_at; /* earliest time for the next join */
     hm_ms resolve_at; /* earliest time to resolve the names under `join` again */
     /* The node that last responded to such a join, and its generation. */
     struct hm_addr answered_by;
@@ -44,11 +44,11 @@ static uint64_t number_of(uint64_t generation)
 /* Sends a join to the node that claims a recovery. Unless the claim comes from a trusted control
  * node, also sends joins to the known control nodes, some of which may be down, and to one
  * address under `join`. The names under `join` are resolved again, because the control plane may
- * have moved. Only a refusal starts a retry timer (ask_again), because nodes of the newer
+ * have moved. Only a refusal starts a retry timer (retry_request), because nodes of the newer
  * generation repeat the claim, and each claim can trigger new joins. */
-static void ask_for_digest(struct hm_node *node, const struct hm_sender *sender)
+static void request_digest(struct hm_node *node, const struct hm_sender *sender)
 {
-    struct hm_follow_recovery *following = node->follow_recovery;
+    struct hm_generation_change *following = node->generation_change;
     uint64_t join_count = node->config.join_count;
     struct hm_peer peers[HM_PEERS_MAX + 2] = {sender->peer};
     if (node->phase == HM_PHASE_JOINING) {
@@ -56,7 +56,7 @@ static void ask_for_digest(struct hm_node *node, const struct hm_sender *sender)
         node->upward->asks(node, &sender->peer.addr);
         return;
     }
-    if (node->phase != HM_PHASE_MEMBER || node->now < following->ask_at) {
+    if (node->phase != HM_PHASE_MEMBER || node->now < following->request_at) {
         return;
     }
     /* An untrusted claim must not use up the rate limit on a false address, so contact other
@@ -73,12 +73,12 @@ static void ask_for_digest(struct hm_node *node, const struct hm_sender *sender)
             hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_RESOLVE});
         }
     }
-    following->ask_at = node->now + ASK_EVERY_MS;
+    following->request_at = node->now + QUERY_INTERVAL_MS;
     following->first_call = 0;
     for (size_t i = 0; i < count; i++) {
         if (!hm_addr_is_none(&peers[i].addr) &&
             !hm_addr_equal(&peers[i].addr, &node->config.addr)) {
-            following->call = hm_joining_ask(node, &peers[i]);
+            following->call = hm_joining_send(node, &peers[i]);
             following->first_call = following->first_call ? following->first_call : following->call;
         }
     }
@@ -86,22 +86,22 @@ static void ask_for_digest(struct hm_node *node, const struct hm_sender *sender)
 
 /* A control node with a log decides from its own observations whether it was excluded from a
  * recovery (recovery.c). Any other node requests to join the newer generation. */
-static void hear_generation(struct hm_node *node, const struct hm_sender *sender,
-                            uint64_t generation)
+static void handle_generation(struct hm_node *node, const struct hm_sender *sender,
+                              uint64_t generation)
 {
     if (hm_recovery_has_log(node) && !hm_recovery_may_claim(node, sender)) {
-        hm_trust_ask(node, &sender->peer);
+        hm_trust_request_list(node, &sender->peer);
         hm_recovery_note_stray(node, &sender->peer, generation);
     } else if (hm_recovery_has_log(node)) {
         hm_recovery_meet_generation(node, sender, generation);
     } else if (node->cluster && number_of(generation) > number_of(node->generation)) {
-        ask_for_digest(node, sender);
+        request_digest(node, sender);
     }
 }
 
 /* Returns true if this node must report its generation to a peer: the peer's epoch is older or
  * equal. */
-static bool has_a_word(const struct hm_node *node, uint64_t theirs)
+static bool must_report_generation(const struct hm_node *node, uint64_t theirs)
 {
     return node->phase >= HM_PHASE_JOINING && node->phase < HM_PHASE_FENCED &&
            number_of(theirs) <= number_of(node->generation);
@@ -110,15 +110,15 @@ static bool has_a_word(const struct hm_node *node, uint64_t theirs)
 void hm_generation_change_on_generation(struct hm_node *node, const struct hm_sender *sender,
                                         const struct hm_message *message)
 {
-    const struct hm_generation *told = &message->generation;
-    if (told->cluster != node->cluster || node->cluster == 0 ||
-        told->generation == node->generation) {
+    const struct hm_generation *reported = &message->generation;
+    if (reported->cluster != node->cluster || node->cluster == 0 ||
+        reported->generation == node->generation) {
         return;
     }
-    if (has_a_word(node, told->generation)) {
+    if (must_report_generation(node, reported->generation)) {
         hm_generation_notify(node, &sender->peer);
     }
-    hear_generation(node, sender, told->generation);
+    handle_generation(node, sender, reported->generation);
 }
 
 bool hm_generation_change_on_refusal(struct hm_node *node, const struct hm_sender *sender,
@@ -131,10 +131,10 @@ bool hm_generation_change_on_refusal(struct hm_node *node, const struct hm_sende
         /* The refusal was sent before this node followed the recovery. */
         return refusal->status == HM_WRONG_CLUSTER;
     }
-    if (has_a_word(node, refusal->generation)) {
+    if (must_report_generation(node, refusal->generation)) {
         hm_generation_refuse_peer(node, &sender->peer, HM_STALE, hm_generation_fence_text());
     }
-    hear_generation(node, sender, refusal->generation);
+    handle_generation(node, sender, refusal->generation);
     return true;
 }
 
@@ -156,7 +156,7 @@ static size_t list_neighbours(const struct hm_node *node, struct hm_peer *out)
     return count;
 }
 
-static void tell_forgotten(struct hm_node *node, const struct hm_peer *neighbours, size_t count)
+static void notify_forgotten(struct hm_node *node, const struct hm_peer *neighbours, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         if (!hm_members_find(&node->view->members, &neighbours[i].id)) {
@@ -174,13 +174,13 @@ static void follow_generation(struct hm_node *node, const struct hm_joined *dige
         node, HM_LOG_WARN, "control plane recovered",
         "epoch=%llu next=\"reloading the cluster state, and serving the previous state meanwhile\"",
         (unsigned long long)number_of(digest->generation));
-    node->follow_recovery->first_call = node->follow_recovery->again_at = 0;
+    node->generation_change->first_call = node->generation_change->again_at = 0;
     node->stale = true;
     hm_joining_adopt(node, digest);
-    tell_forgotten(node, neighbours, count);
+    notify_forgotten(node, neighbours, count);
 }
 
-static bool was_asked_for(const struct hm_follow_recovery *following, uint64_t call)
+static bool was_requested(const struct hm_generation_change *following, uint64_t call)
 {
     return following->first_call && call >= following->first_call && call <= following->call;
 }
@@ -188,7 +188,7 @@ static bool was_asked_for(const struct hm_follow_recovery *following, uint64_t c
 void hm_generation_change_note_answer(struct hm_node *node, const struct hm_sender *sender,
                                       const struct hm_joined *digest)
 {
-    struct hm_follow_recovery *following = node->follow_recovery;
+    struct hm_generation_change *following = node->generation_change;
     bool is_refusal = digest->status == HM_REMOVED || digest->status == HM_CONFLICT;
     if (!hm_joining_is_own_call(node, digest->call) || digest->cluster != node->cluster ||
         !(is_refusal || digest->status == HM_OK)) {
@@ -211,8 +211,9 @@ void hm_generation_change_note_answer(struct hm_node *node, const struct hm_send
 
 bool hm_generation_change_text(const struct hm_node *node, char *text, size_t size)
 {
-    const struct hm_follow_recovery *following = node->follow_recovery;
-    if (node->phase != HM_PHASE_MEMBER || node->now > following->answered_at + ANSWER_KEPT_MS ||
+    const struct hm_generation_change *following = node->generation_change;
+    if (node->phase != HM_PHASE_MEMBER ||
+        node->now > following->answered_at + ANSWER_RETENTION_MS ||
         number_of(following->answered_in) <= number_of(node->generation)) {
         return false;
     }
@@ -237,31 +238,31 @@ bool hm_generation_change_text(const struct hm_node *node, char *text, size_t si
 bool hm_generation_change_on_admitted(struct hm_node *node, const struct hm_sender *sender,
                                       const struct hm_joined *digest)
 {
-    struct hm_follow_recovery *following = node->follow_recovery;
-    bool asked = was_asked_for(following, digest->call);
+    struct hm_generation_change *following = node->generation_change;
+    bool requested = was_requested(following, digest->call);
     /* The control node that received the request for a new slice may have been recovered since. */
     bool fresh = hm_known_members_is_refresh_call(node, digest->call);
     /* A control node responds to a forwarded join by requesting a new, direct join. */
-    bool is_asked_again = following->first_call && hm_trust_is_control(node, &sender->key) &&
-                          hm_joining_is_own_call(node, digest->call);
-    bool is_expected = asked || fresh || is_asked_again;
+    bool is_rejoin_request = following->first_call && hm_trust_is_control(node, &sender->key) &&
+                             hm_joining_is_own_call(node, digest->call);
+    bool is_expected = requested || fresh || is_rejoin_request;
     if (node->phase != HM_PHASE_MEMBER || !is_expected || hm_recovery_has_log(node)) {
-        return asked;
+        return requested;
     }
     if (digest->status != HM_OK || digest->cluster != node->cluster ||
         number_of(digest->generation) <= number_of(node->generation)) {
-        if (asked && digest->generation == node->generation) {
-            following->ask_at = node->now + DOUBT_MS;
+        if (requested && digest->generation == node->generation) {
+            following->request_at = node->now + DOUBT_MS;
         }
-        return asked;
+        return requested;
     }
     follow_generation(node, digest);
     return true;
 }
 
-void hm_generation_change_ask_absent(struct hm_node *node)
+void hm_generation_change_query_absent(struct hm_node *node)
 {
-    struct hm_follow_recovery *following = node->follow_recovery;
+    struct hm_generation_change *following = node->generation_change;
     size_t count = 0;
     if (following->again_at) {
         return;
@@ -277,21 +278,21 @@ void hm_generation_change_ask_absent(struct hm_node *node)
 
 static hm_ms again_deadline(const struct hm_node *node)
 {
-    return node->follow_recovery->again_at ? node->follow_recovery->again_at : HM_NEVER;
+    return node->generation_change->again_at ? node->generation_change->again_at : HM_NEVER;
 }
 
-static void ask_again(struct hm_node *node)
+static void retry_request(struct hm_node *node)
 {
-    struct hm_follow_recovery *following = node->follow_recovery;
+    struct hm_generation_change *following = node->generation_change;
     if (node->now >= again_deadline(node)) {
         following->again_at = 0; /* the next refusal sets the timer again */
-        following->first_call = following->call = hm_joining_ask(node, &following->survivor);
+        following->first_call = following->call = hm_joining_send(node, &following->survivor);
     }
 }
 
-const struct hm_subsystem hm_part_follow_recovery = {
-    .size = sizeof(struct hm_follow_recovery),
+const struct hm_subsystem hm_subsystem_generation_change = {
+    .size = sizeof(struct hm_generation_change),
     .phases = HM_IN(MEMBER),
-    .tick = ask_again,
+    .tick = retry_request,
     .deadline = again_deadline,
 };

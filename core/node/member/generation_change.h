@@ -27,4 +27,4 @@ void hm_generation_change_note_answer(struct hm_node *node, const struct hm_send
 bool hm_generation_change_text(const struct hm_node *node, char *text, size_t size);
 /* Schedules a join request to a trusted control node that is not a member, unless such a request
  * is already scheduled. If that node was recovered and admits this node, this node follows it. */
-void hm_generation_change_ask_absent(struct hm_node *node);
+void hm_generation_change_query_absent(struct hm_node *node);

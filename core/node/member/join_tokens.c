@@ -118,9 +118,9 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
             HM_OK &&
         hm_message_decode_first(submit.submit.request, &arena, &request) == HM_OK &&
         (request.kind == HM_MSG_request_enroll || hm_enroll_unwrap(&request, &arena))) {
-        const struct hm_request_enroll *asked = &request.request_enroll;
+        const struct hm_request_enroll *requested = &request.request_enroll;
         bool given = submitted->status == HM_OK;
-        uint32_t token = hm_state_token_id(asked->public_key);
+        uint32_t token = hm_state_token_id(requested->public_key);
         /* Anyone can send unknown tokens, or resend an expired token, at any rate. Such requests
          * must not flood the log. */
         enum hm_log_level level = given ? HM_LOG_INFO
@@ -130,8 +130,8 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
         hm_io_queue_log(node, level,
                         given ? "cluster key given to a machine with a join token"
                               : "machine with a join token refused",
-                        "token=%08x name=%s addr=%s%s%.*s%s", token, asked->name.text,
-                        HM_IP_TEXT(&asked->addr), given ? "" : " reason=\"",
+                        "token=%08x name=%s addr=%s%s%.*s%s", token, requested->name.text,
+                        HM_IP_TEXT(&requested->addr), given ? "" : " reason=\"",
                         HM_TEXT(submitted->reason), given ? "" : "\"");
     }
 }

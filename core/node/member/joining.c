@@ -36,7 +36,7 @@
 #define WANTED_MAX       32u
 
 struct hm_joining {
-    hm_ms ask_at;
+    hm_ms request_at;
     hm_ms backoff_ms;
     size_t next;       /* index into config.join */
     size_t next_known; /* index into the addresses of known_address() */
@@ -45,14 +45,14 @@ struct hm_joining {
     /* A member that has contacted this node, and gets the next join; none: there is no such
      * member. */
     struct hm_addr caller;
-    hm_ms heed_at;        /* earliest time at which a probing member becomes `caller` */
-    struct hm_addr asked; /* the address that was contacted last */
+    hm_ms heed_at;            /* earliest time at which a probing member becomes `caller` */
+    struct hm_addr requested; /* the address that was contacted last */
     /* This node's joins have the call ids above `calls_before`, up to `last_call`; 0: no join
      * was sent yet. */
     uint64_t calls_before;
     uint64_t last_call;
     /* A member that may have been removed sends one join, and remains a member meanwhile. */
-    bool asks_once;
+    bool joins_once;
     hm_ms began_at;       /* when this node started joining */
     hm_ms silent_since;   /* no join was answered since then */
     bool by_datagram;     /* a member has reached this node over UDP since then */
@@ -83,7 +83,7 @@ bool hm_joining_is_revoked(const struct hm_node *node)
 void hm_joining_begin(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
-    joining->ask_at = joining->began_at = joining->silent_since = node->now;
+    joining->request_at = joining->began_at = joining->silent_since = node->now;
     joining->backoff_ms = BACKOFF_FIRST_MS;
     joining->hurried = 0;
     joining->hurries = joining->by_datagram = joining->by_stream = joining->connects = false;
@@ -92,12 +92,12 @@ void hm_joining_begin(struct hm_node *node)
     hm_buf_clear(&joining->why);
 }
 
-void hm_joining_ask_soon(struct hm_node *node, const struct hm_addr *whom)
+void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *whom)
 {
     struct hm_joining *joining = node->joining;
     joining->caller = whom ? *whom : joining->caller;
-    joining->ask_at = whom ? joining->ask_at : node->now;
-    joining->asks_once = !whom && node->phase == HM_PHASE_MEMBER;
+    joining->request_at = whom ? joining->request_at : node->now;
+    joining->joins_once = !whom && node->phase == HM_PHASE_MEMBER;
 }
 
 /* Call ids of joins start at a random value, so that an attacker cannot guess them. A forged
@@ -148,7 +148,7 @@ bool hm_joining_answers_another(const struct hm_node *node, const struct hm_join
     return digest->status == HM_OK && !hm_bytes_equal(digest->reason, hm_buf_view(&roles));
 }
 
-uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
+uint64_t hm_joining_send(struct hm_node *node, const struct hm_peer *to)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
     struct hm_label wanted[WANTED_MAX];
@@ -156,7 +156,7 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
         HM_MSG(join, .call = next_call(node), .member = hm_peers_own_member(node, roles),
                .cluster = node->cluster, .seq = hm_outgoing_begin_session(node), .wanted = wanted);
     if (!node->is_control) { /* control nodes get missed events from the log */
-        join.join.told = hm_user_events_delivered(node);
+        join.join.reported = hm_user_events_delivered(node);
     }
     join.join.wanted_count = list_wanted(node, wanted);
     HM_LOCAL(hm_buf, bytes);
@@ -174,19 +174,20 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
 /* Contacts the next address under `join` immediately, because the last address cannot help.
  * After one such round over all addresses, the backoff applies again regardless of the number of
  * responses: control nodes forward a join to other nodes, which also respond. */
-static void ask_next_soon(struct hm_node *node)
+static void schedule_next_join(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
     if (joining->hurried + 1 < node->config.join_count) {
         joining->hurries = true;
-        joining->ask_at = node->now;
+        joining->request_at = node->now;
     }
 }
 
-static void ask_another(struct hm_node *node, const struct hm_addr *addr, const struct hm_member *)
+static void try_another_address(struct hm_node *node, const struct hm_addr *addr,
+                                const struct hm_member *)
 {
-    if (node->phase == HM_PHASE_JOINING && hm_addr_equal(addr, &node->joining->asked)) {
-        ask_next_soon(node);
+    if (node->phase == HM_PHASE_JOINING && hm_addr_equal(addr, &node->joining->requested)) {
+        schedule_next_join(node);
     }
 }
 
@@ -268,18 +269,18 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
 /* Sends a join to a trusted control node, because unverified state from a peer may contain false
  * addresses. While no control node responds, also sends a join to the next trusted consumer, to
  * get an unverified member list. The consumers are at the end of the trusted list. */
-static void ask_trusted(struct hm_node *node)
+static void send_join_to_trusted(struct hm_node *node)
 {
     struct hm_peer control;
     if (!hm_trust_pick_control(node, &control)) {
         return;
     }
-    (void)hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
+    (void)hm_joining_send(node, &(struct hm_peer){.addr = control.addr});
     uint32_t count = hm_trust_count(node);
     uint32_t from_end = node->joining->next_lender++ % count;
     const struct hm_node_with_key *lender = &hm_trust_nodes(node)[count - 1 - from_end];
     if (!lender->control && hm_joining_is_unanswered(node)) {
-        (void)hm_joining_ask(node, &(struct hm_peer){.addr = lender->addr});
+        (void)hm_joining_send(node, &(struct hm_peer){.addr = lender->addr});
     } else {
         node->joining->next_lender = 0;
     }
@@ -289,21 +290,21 @@ static void ask_trusted(struct hm_node *node)
  * lists advance in parallel: a control node knows all members, and if all their addresses have
  * changed, the addresses under `join` must not wait until every member was tried. Returns false
  * if there is no address to contact. */
-static bool ask_next(struct hm_node *node)
+static bool send_next_joins(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
     struct hm_addr known = {0};
     bool is_known = next_known(node, &known);
-    bool is_named = next_named(node, &joining->asked);
+    bool is_named = next_named(node, &joining->requested);
     if (is_named) {
-        (void)hm_joining_ask(node, &(struct hm_peer){.addr = joining->asked});
+        (void)hm_joining_send(node, &(struct hm_peer){.addr = joining->requested});
     }
-    if (is_known && !(is_named && hm_addr_equal(&known, &joining->asked))) {
-        joining->asked = is_named ? joining->asked : known;
-        (void)hm_joining_ask(node, &(struct hm_peer){.addr = known});
+    if (is_known && !(is_named && hm_addr_equal(&known, &joining->requested))) {
+        joining->requested = is_named ? joining->requested : known;
+        (void)hm_joining_send(node, &(struct hm_peer){.addr = known});
     }
     if (hm_trust_has_list(node) && !node->is_control && joining->backoff_ms > BACKOFF_FIRST_MS) {
-        ask_trusted(node);
+        send_join_to_trusted(node);
     }
     return is_named || is_known;
 }
@@ -426,17 +427,17 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
     hm_io_queue_send(node, &sender->peer, &HM_MSG(reached, .call = call, .stream = stream));
 }
 
-void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_sender *sender,
-                             const struct hm_message *message)
+void hm_joining_on_moved_query(struct hm_node *node, const struct hm_sender *sender,
+                               const struct hm_message *message)
 {
-    uint64_t call = message->moved_ask.call;
+    uint64_t call = message->moved_query.call;
     bool same = hm_joining_is_own_call(node, call);
     if (node->phase < HM_PHASE_JOINING || node->phase > HM_PHASE_MEMBER) {
         return;
     }
-    hm_io_queue_send(node, &sender->peer, &HM_MSG(moved_tell, .call = call, .same = same));
+    hm_io_queue_send(node, &sender->peer, &HM_MSG(moved_reply, .call = call, .same = same));
     if (same) { /* a leader accepts a member's roles only from that member */
-        (void)hm_joining_ask(node, &sender->peer);
+        (void)hm_joining_send(node, &sender->peer);
     }
 }
 
@@ -451,7 +452,7 @@ static bool knows_all_committed(const struct hm_node *node)
 /* Returns true if this leader may resume as the member that its log records. If this node is the
  * only voter and its address has changed, no other node can detect whether it is a clone of a
  * running machine, so this node queries the old address itself. */
-static bool has_its_place(struct hm_node *node)
+static bool may_resume_membership(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
     struct hm_former_address *former = hm_join_requests_former_address(node);
@@ -462,13 +463,13 @@ static bool has_its_place(struct hm_node *node)
         keep_reason(node, hm_bytes_of_text(text), "copy");
         hm_buf_append_text(&joining->why, "; if this node is meant to replace that node, stop that "
                                           "node and then restart this node");
-        joining->ask_at = HM_NEVER;
+        joining->request_at = HM_NEVER;
         hm_io_queue_log(node, HM_LOG_ERROR, "clone of another node", "reason=\"%s\"", text);
         return false;
     }
     if (!hm_clone_detection_is_allowed(node, &own, former->call ? former->call : next_call(node),
                                        former)) {
-        joining->ask_at = former->next_at;
+        joining->request_at = former->next_at;
         return false;
     }
     *former = (struct hm_former_address){0};
@@ -480,42 +481,42 @@ static void tick_joining(struct hm_node *node)
     struct hm_joining *joining = node->joining;
     hm_cluster_bootstrap_tick(node);
     hm_cluster_bootstrap_status_report(node);
-    if (node->phase == HM_PHASE_MEMBER && joining->asks_once) {
-        (void)ask_next(node);
+    if (node->phase == HM_PHASE_MEMBER && joining->joins_once) {
+        (void)send_next_joins(node);
     }
-    joining->asks_once = false;
+    joining->joins_once = false;
     if (node->phase == HM_PHASE_JOINING && !hm_addr_is_none(&joining->caller)) {
-        (void)hm_joining_ask(node, &(struct hm_peer){.addr = joining->caller});
+        (void)hm_joining_send(node, &(struct hm_peer){.addr = joining->caller});
     }
     joining->caller = (struct hm_addr){0};
-    if (node->phase != HM_PHASE_JOINING || node->now < joining->ask_at) {
+    if (node->phase != HM_PHASE_JOINING || node->now < joining->request_at) {
         return;
     }
     bool leads = node->cluster && (hm_node_is_leader(node) || hm_peers_is_only_voter(node));
     if (leads && !knows_all_committed(node)) {
-        joining->ask_at = node->now + APPLY_MS;
+        joining->request_at = node->now + APPLY_MS;
         return;
     }
     if (leads) {
         if (hm_members_find(&node->view->members, &node->id)) {
             /* Either the node that rejected this node had not seen its join, or this node is the
              * only voter. */
-            if (has_its_place(node)) {
+            if (may_resume_membership(node)) {
                 hm_joining_become_member(node);
             }
             return;
         }
         let_self_in(node);
-        joining->ask_at = node->now + ANSWER_MS;
+        joining->request_at = node->now + ANSWER_MS;
         return;
     }
     joining->hurried = joining->hurries ? joining->hurried + 1 : 0;
     joining->hurries = false;
     explain_silence(node);
-    if (!ask_next(node)) {
+    if (!send_next_joins(node)) {
         static const char hint[] =
             "list a member under `join`, or set up this machine with `hivemind join TOKEN`";
-        joining->ask_at = HM_NEVER;
+        joining->request_at = HM_NEVER;
         /* A control node that waits for a bootstrap has already logged that. */
         if (!hm_cluster_bootstrap_is_undone(node)) {
             hm_io_queue_log(node, HM_LOG_ERROR, "no node to join", "hint=\"%s\"", hint);
@@ -524,25 +525,25 @@ static void tick_joining(struct hm_node *node)
         return;
     }
     hm_ms wait = joining->backoff_ms + hm_random_below(&node->random, joining->backoff_ms);
-    joining->ask_at = node->now + wait;
+    joining->request_at = node->now + wait;
     joining->backoff_ms = hm_min(2 * joining->backoff_ms, BACKOFF_MOST_MS);
     /* Until every address under `join` has been tried once, wait at most 1 s, regardless of the
      * backoff. */
-    if (joining->ask_at > node->now + ANSWER_MS && joining->next < node->config.join_count) {
-        joining->ask_at = node->now + ANSWER_MS;
+    if (joining->request_at > node->now + ANSWER_MS && joining->next < node->config.join_count) {
+        joining->request_at = node->now + ANSWER_MS;
     }
 }
 
 void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest)
 {
     node->cluster = digest->cluster;
-    hm_generation_take(node, digest->generation);
+    hm_generation_adopt(node, digest->generation);
     /* Control nodes learn the members from the log. Unverified members never replace the members
      * from a control node. */
     if (!node->is_control && (digest->whole || node->provenance.members != HM_STATE_FROM_CONTROL)) {
-        hm_known_members_take_digest(node, digest);
+        hm_known_members_apply_digest(node, digest);
     }
-    hm_data_keep_identity(node);
+    hm_data_save_identity(node);
     hm_phase_enter(node, HM_PHASE_ADOPTING, "admitted by the cluster");
 }
 
@@ -602,8 +603,8 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
     size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
     hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
                   end && !is_proved ? "reason given, without proof of its origin: " : "");
-    HM_EACH(reason.data, end, letter) {
-        hm_put_u8(out, *letter == ';' && !is_proved ? ',' : *letter);
+    HM_EACH(reason.data, end, endorsement) {
+        hm_put_u8(out, *endorsement == ';' && !is_proved ? ',' : *endorsement);
     }
 }
 
@@ -612,12 +613,12 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
 static void advise_token(const struct hm_node *node, bool needs_new_key, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_message letter;
+    struct hm_message endorsement;
     struct hm_name machine;
     if (!needs_new_key && hm_authorization_is_nginx_name(&node->config.name, &machine) &&
-        hm_message_decode_only(hm_trust_endorsement(node), HM_MSG_signed_letter, &arena, &letter) ==
-            HM_OK &&
-        letter.signed_letter.letter.kind == HM_ENDORSEMENT_NGINX) {
+        hm_message_decode_only(hm_trust_endorsement(node), HM_MSG_signed_endorsement, &arena,
+                               &endorsement) == HM_OK &&
+        endorsement.signed_endorsement.endorsement.kind == HM_ENDORSEMENT_NGINX) {
         hm_buf_printf(out, ". On a control node, run `hivemind allow %s nginx`", machine.text);
         return;
     }
@@ -659,8 +660,8 @@ static const char *advice_for(enum hm_status status)
 /* Stores the reason why another node did not admit this node. The suggested commands are
  * generated locally, based on the status. See hm_key_commands_admit(). `is_rejection`: the reason
  * is the decision about a join, and is logged. */
-static void hear_reason(struct hm_node *node, const struct hm_sender *sender, enum hm_status status,
-                        struct hm_bytes reason, bool is_rejection)
+static void store_refusal_reason(struct hm_node *node, const struct hm_sender *sender,
+                                 enum hm_status status, struct hm_bytes reason, bool is_rejection)
 {
     HM_LOCAL(hm_buf, why);
     bool is_proved = hm_trust_is_control(node, &sender->key) && !hm_sender_is_revoked(sender);
@@ -718,7 +719,7 @@ static void check_membership(struct hm_node *node, const struct hm_sender *sende
         hm_recovery_meet_generation(node, sender, digest->generation);
     } else if (hm_joining_obstacle_of(digest->status) && !hm_recovery_may_claim(node, sender)) {
         /* The sender may be a new leader that is not in the trusted list yet. */
-        hm_trust_ask(node, &sender->peer);
+        hm_trust_request_list(node, &sender->peer);
     } else if (hm_joining_obstacle_of(digest->status)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "not admitted by the leader");
     }
@@ -742,9 +743,9 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     bool is_admission = digest->status == HM_OK && digest->cluster == node->cluster;
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
         (is_admission && hm_known_members_outrun(node, digest))) {
-        hear_reason(node, sender, digest->status ? HM_NOT_READY : HM_OK,
-                    digest->status ? digest->reason : (struct hm_bytes){0}, false);
-        ask_next_soon(node);
+        store_refusal_reason(node, sender, digest->status ? HM_NOT_READY : HM_OK,
+                             digest->status ? digest->reason : (struct hm_bytes){0}, false);
+        schedule_next_join(node);
         return;
     }
     hm_cluster_bootstrap_on_cluster_seen(node, &sender->peer.addr);
@@ -754,7 +755,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
         return;
     }
     if (digest->status != HM_OK) {
-        hear_reason(node, sender, (enum hm_status)digest->status, digest->reason, true);
+        store_refusal_reason(node, sender, (enum hm_status)digest->status, digest->reason, true);
         return;
     }
     hm_joining_adopt(node, digest);
@@ -797,14 +798,15 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
         bool is_no_news = refusal->status == HM_STALE && refusal->generation &&
                           refusal->generation == node->generation;
         if (node->phase == HM_PHASE_JOINING && refusal->status != HM_REMOVED && !is_no_news) {
-            hear_reason(node, sender, (enum hm_status)refusal->status, refusal->reason, false);
+            store_refusal_reason(node, sender, (enum hm_status)refusal->status, refusal->reason,
+                                 false);
         }
     }
 }
 
 static hm_ms joining_deadline(const struct hm_node *node)
 {
-    return node->joining->ask_at;
+    return node->joining->request_at;
 }
 
 static void free_joining(struct hm_node *node)
@@ -812,11 +814,11 @@ static void free_joining(struct hm_node *node)
     hm_buf_fini(&node->joining->why);
 }
 
-const struct hm_subsystem hm_part_joining = {
+const struct hm_subsystem hm_subsystem_joining = {
     .size = sizeof(struct hm_joining),
     .phases = HM_IN(JOINING),
     .pump = tick_joining,
     .deadline = joining_deadline,
-    .stream_down = ask_another,
+    .stream_down = try_another_address,
     .fini = free_joining,
 };

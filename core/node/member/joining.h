@@ -15,10 +15,10 @@ bool hm_joining_is_revoked(const struct hm_node *node);
 
 /* Implement the callbacks `joins` and `asks` of struct hm_upward. */
 void hm_joining_begin(struct hm_node *node);
-void hm_joining_ask_soon(struct hm_node *node, const struct hm_addr *whom);
+void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *whom);
 
 /* Sends a join request. Returns the call id, which the response (a digest) will contain. */
-uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to);
+uint64_t hm_joining_send(struct hm_node *node, const struct hm_peer *to);
 /* Applies an accepted join. The node becomes a member as soon as its cluster id is durable. */
 void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest);
 /* Responds to the UDP and TCP probes with which the leader tests this node before admitting it. */
@@ -26,8 +26,8 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message);
 /* Responds to the question whether a join with this node's id was sent by this process
  * (failure_handling/clone_detection.c). */
-void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_sender *sender,
-                             const struct hm_message *message);
+void hm_joining_on_moved_query(struct hm_node *node, const struct hm_sender *sender,
+                               const struct hm_message *message);
 void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message);
 void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,

@@ -77,8 +77,8 @@ bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, 
         hm_members_remove(&node->own_view.members, &member->id);
         return false;
     }
-    node->slices->changed =
-        node->slices->changed || changed || member->feeds || needs_role(node, member);
+    node->known_members->changed =
+        node->known_members->changed || changed || member->feeds || needs_role(node, member);
     return true;
 }
 
@@ -88,14 +88,14 @@ void hm_known_members_remove(struct hm_node *node, const struct hm_id *id)
     if (node->catalog) {
         hm_catalog_disown(node->catalog, id);
     }
-    node->slices->changed = true;
+    node->known_members->changed = true;
 }
 
 void hm_known_members_reach(struct hm_node *node, uint64_t position)
 {
     if (hm_partial_view_reach(&node->slice, node->now, position)) {
         forget_useless(node);
-        node->slices->changed = true;
+        node->known_members->changed = true;
     }
 }
 
@@ -134,7 +134,7 @@ void hm_known_members_reload(struct hm_node *node)
     if (node->is_control) {
         look_up_slice(node);
     }
-    node->slices->changed = true;
+    node->known_members->changed = true;
 }
 
 /* Disowns the host configs of members that were removed while this node received no events. */
@@ -147,18 +147,19 @@ static void forget_absent(struct hm_node *node, const struct hm_id *before, size
     }
 }
 
-void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *digest)
+void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined *digest)
 {
     struct hm_view *view = &node->own_view;
     struct hm_records records = view->records;
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     /* If the feed is already at the digest's position, it retains its events for neighbors that
      * lag behind. */
-    bool continues_feed =
-        feed->started && !feed->gave_up && !hm_trust_has_unverified_members(node) &&
-        node->now >= node->strict_until && feed->place.epoch == digest->members_place.epoch &&
-        feed->place.position == digest->members_place.position &&
-        view->members_position == feed->place.position;
+    bool continues_feed = feed->started && !feed->gave_up &&
+                          !hm_trust_has_unverified_members(node) &&
+                          node->now >= node->strict_until &&
+                          feed->place.epoch == digest->members_feed_position.epoch &&
+                          feed->place.position == digest->members_feed_position.position &&
+                          view->members_position == feed->place.position;
     size_t before_count = view->members.count;
     struct hm_id *before = hm_alloc(before_count, sizeof *before);
     for (size_t i = 0; i < before_count; i++) {
@@ -169,10 +170,10 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     view->records = (struct hm_records){0};
     hm_view_clear(view);
     *view = (struct hm_view){.cluster = digest->cluster,
-                             .epoch = digest->members_place.epoch,
+                             .epoch = digest->members_feed_position.epoch,
                              .history = digest->history,
                              .index = digest->index,
-                             .members_position = digest->members_place.position,
+                             .members_position = digest->members_feed_position.position,
                              .state_position = state_position,
                              .state_epoch = state_epoch,
                              .total = digest->total,
@@ -185,13 +186,13 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
         forget_absent(node, before, before_count);
     }
     hm_free(before);
-    node->slices->fresh_by_joining = node->slices->fresh_by_joining && !digest->whole;
-    node->slices->outrun_since = 0;
+    node->known_members->fresh_by_joining = node->known_members->fresh_by_joining && !digest->whole;
+    node->known_members->outrun_since = 0;
     node->provenance.members = digest->whole ? HM_STATE_FROM_CONTROL : HM_STATE_FROM_PEER;
     start_slice(node, &view->members, digest->whole);
     forget_useless(node);
     if (!continues_feed) {
-        hm_feed_start(feed, digest->members_place);
+        hm_feed_start(feed, digest->members_feed_position);
     }
     hm_feed_set_history(feed, &digest->history);
     hm_known_members_reload(node);
@@ -201,7 +202,7 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
         if (hm_user_events_delivered(node).position) {
             hm_missed_events_deliver(node, &digest->missed);
         }
-        hm_user_events_skip(node, digest->members_place);
+        hm_user_events_skip(node, digest->members_feed_position);
     }
 }
 
@@ -266,26 +267,26 @@ static void hold_subjects(struct hm_node *node)
         }
     }
     for (size_t i = 0; i < HM_NODE_HELD; i++) {
-        bool spare = !is_held(wanted, &node->slices->held[i]);
-        if (!hm_addr_is_none(&node->slices->held[i]) && spare) {
+        bool spare = !is_held(wanted, &node->known_members->held[i]);
+        if (!hm_addr_is_none(&node->known_members->held[i]) && spare) {
             hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_HOLD,
-                                                         .addr = node->slices->held[i]});
+                                                         .addr = node->known_members->held[i]});
         }
-        if (!hm_addr_is_none(&wanted[i]) && !is_held(node->slices->held, &wanted[i])) {
+        if (!hm_addr_is_none(&wanted[i]) && !is_held(node->known_members->held, &wanted[i])) {
             hm_io_queue_add(node, &(struct hm_io_action){
                                       .kind = HM_IO_ACTION_HOLD, .addr = wanted[i], .hold = true});
         }
     }
-    memcpy(node->slices->held, wanted, sizeof wanted);
+    memcpy(node->known_members->held, wanted, sizeof wanted);
 }
 
 static void refresh_slices(struct hm_node *node)
 {
     struct hm_peer peers[4 * HM_RINGS_MAX];
-    if (!node->slices->changed) {
+    if (!node->known_members->changed) {
         return;
     }
-    node->slices->changed = false;
+    node->known_members->changed = false;
     hm_required_roles_look(node);
     if (node->is_control && node->view->cluster &&
         (!node->slice.started || !hm_partial_view_is_whole(&node->slice))) {
@@ -305,7 +306,7 @@ static void refresh_slices(struct hm_node *node)
     }
     refresh_consumers(node);
     if (node->phase == HM_PHASE_MEMBER) {
-        hm_data_keep_known(node);
+        hm_data_save_known(node);
     }
 }
 
@@ -324,31 +325,31 @@ static bool accepts_slice_from(const struct hm_node *node, const struct hm_id *s
 void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
-    if (message->kind == HM_MSG_slice_tell && !accepts_slice_from(node, &sender->peer.id)) {
+    if (message->kind == HM_MSG_neighbors_reply && !accepts_slice_from(node, &sender->peer.id)) {
         return;
     }
-    if (message->kind == HM_MSG_slice_tell) {
+    if (message->kind == HM_MSG_neighbors_reply) {
         /* Store the listed members for their names and addresses. Members that do not enter the
          * slice are dropped below. A sender that lags behind this node may list removed members.
          * Roles are cleared, because members with relevant roles are already known, and any host
          * could otherwise pose as a control node. */
-        bool behind = message->slice_tell.position < node->view->members_position;
-        for (uint32_t i = 0; i < message->slice_tell.members_count && !behind; i++) {
-            struct hm_member member = message->slice_tell.members[i];
+        bool behind = message->neighbors_reply.position < node->view->members_position;
+        for (uint32_t i = 0; i < message->neighbors_reply.members_count && !behind; i++) {
+            struct hm_member member = message->neighbors_reply.members[i];
             member.roles_count = member.feeds = 0;
             if (!hm_members_find(&node->view->members, &member.id)) {
                 hm_members_put(&node->own_view.members, &member);
             }
         }
         bool changed = hm_partial_view_input(&node->slice, node->now, &sender->peer, message);
-        node->slices->changed = node->slices->changed || changed;
+        node->known_members->changed = node->known_members->changed || changed;
         forget_useless(node);
         return;
     }
-    const struct hm_slice_ask *ask = &message->slice_ask;
+    const struct hm_neighbors_query *ask = &message->neighbors_query;
     struct hm_peer peers[HM_RINGS_DEPTH];
     struct hm_member members[HM_RINGS_DEPTH];
-    struct hm_message tell = HM_MSG(slice_tell, .ring = ask->ring, .forward = ask->forward,
+    struct hm_message tell = HM_MSG(neighbors_reply, .ring = ask->ring, .forward = ask->forward,
                                     .position = node->slice.position, .members = members);
     if (ask->ring >= node->config.rings || node->slice.position < ask->position) {
         return; /* this node lags behind the sender, which will retry */
@@ -359,7 +360,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
         if (!member) {
             break;
         }
-        members[tell.slice_tell.members_count++] = *member;
+        members[tell.neighbors_reply.members_count++] = *member;
     }
     hm_io_queue_send(node, &sender->peer, &tell);
 }
@@ -380,7 +381,7 @@ static void pump_slice(struct hm_node *node)
 
 void hm_known_members_want_fresh(struct hm_node *node, hm_ms later)
 {
-    struct hm_slices *slices = node->slices;
+    struct hm_known_members *slices = node->known_members;
     bool is_planned = slices->fresh_at != HM_NEVER && (later || !slices->fresh_can_wait);
     if (!node->is_control && !is_planned && node->phase == HM_PHASE_MEMBER) {
         slices->fresh_tries = 0;
@@ -391,11 +392,12 @@ void hm_known_members_want_fresh(struct hm_node *node, hm_ms later)
 
 bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *digest)
 {
-    struct hm_slices *slices = node->slices;
-    struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
+    struct hm_known_members *slices = node->known_members;
+    struct hm_feed_position ours = hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]);
     bool replaces_unverified = digest->whole && hm_trust_has_unverified_members(node) &&
-                               (!node->consumes || hm_initial_sync_found_quorum(node));
-    if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place) || replaces_unverified) {
+                               (!node->consumes || hm_initial_sync_has_reached_quorum(node));
+    if (node->is_control || !hm_feed_is_ahead(ours, digest->members_feed_position) ||
+        replaces_unverified) {
         return false;
     }
     bool must_revert = !slices->fresh_can_wait && !hm_trust_has_unverified_members(node) &&
@@ -421,8 +423,8 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
 
 static void init_slices(struct hm_node *node)
 {
-    node->slices->fresh_at = HM_NEVER;
-    node->slices->seek_at = HM_NEVER;
+    node->known_members->fresh_at = HM_NEVER;
+    node->known_members->seek_at = HM_NEVER;
 }
 
 /* Also starts SWIM, which probes the members of the slice. */
@@ -438,12 +440,12 @@ static void start_slices(struct hm_node *node)
 
 bool hm_known_members_has_changes(const struct hm_node *node)
 {
-    return node->slices->changed;
+    return node->known_members->changed;
 }
 
 void hm_known_members_refresh_limited(struct hm_node *node, hm_ms interval)
 {
-    struct hm_slices *slices = node->slices;
+    struct hm_known_members *slices = node->known_members;
     hm_known_members_want_fresh(node, 0);
     slices->fresh_at = hm_max(slices->fresh_at, slices->behind_until);
     slices->behind_until = node->now + interval;
@@ -451,17 +453,17 @@ void hm_known_members_refresh_limited(struct hm_node *node, hm_ms interval)
 
 void hm_known_members_cancel_refresh(struct hm_node *node)
 {
-    node->slices->fresh_at = HM_NEVER;
-    node->slices->seek_at = HM_NEVER;
+    node->known_members->fresh_at = HM_NEVER;
+    node->known_members->seek_at = HM_NEVER;
 }
 
 bool hm_known_members_is_refresh_call(const struct hm_node *node, uint64_t call)
 {
-    return node->slices->fresh_at != HM_NEVER && call == node->slices->fresh_call;
+    return node->known_members->fresh_at != HM_NEVER && call == node->known_members->fresh_call;
 }
 
-const struct hm_subsystem hm_part_slices = {
-    .size = sizeof(struct hm_slices),
+const struct hm_subsystem hm_subsystem_known_members = {
+    .size = sizeof(struct hm_known_members),
     .init = init_slices,
     .start = start_slices,
     .pump = refresh_slices,
@@ -482,7 +484,7 @@ static void free_slice(struct hm_node *node)
     hm_partial_view_fini(&node->slice);
 }
 
-const struct hm_subsystem hm_part_slice = {
+const struct hm_subsystem hm_subsystem_partial_view = {
     .phases = HM_IN_CLUSTER,
     .tick = tick_slice,
     .deadline = slice_deadline,

@@ -18,8 +18,9 @@ void hm_known_members_reach(struct hm_node *node, uint64_t position);
 void hm_known_members_reload(struct hm_node *node);
 /* On a node outside the control plane, replaces the known members with the members in a digest
  * (the response to a join). */
-void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *digest);
-/* Handles slice_ask and slice_tell, with which neighbors fill the gaps in their slices. */
+void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined *digest);
+/* Handles neighbors_query and neighbors_reply, with which neighbors fill the gaps in their slices.
+ */
 void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message);
 /* Schedules a request for a new slice from the control plane, after a random delay between

@@ -1,9 +1,9 @@
-/* The private state of the subsystem `slices`. */
+/* The private state of the subsystem `known_members`. */
 #pragma once
 
 #include "core/node/member/known_members.h"
 
-struct hm_slices {
+struct hm_known_members {
     /* The slice has changed, or the members with roles that this node needs have changed. */
     bool changed;
     struct hm_addr held[HM_NODE_HELD]; /* the streams that are held open; no address: unused slot */

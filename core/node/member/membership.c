@@ -16,7 +16,8 @@
 #include "core/node/runtime/trusted_nodes.h"
 
 #define REPORT_AGAIN_MS 1000u
-#define TOLD_GRACE_S    30u /* maximum grace period from an unsigned or third-party announcement */
+#define RELAYED_GRACE_MAX_S \
+    30u /* maximum grace period from an unsigned or third-party announcement */
 
 struct hm_membership {
     hm_ms hint_at; /* when to repeat the suspicion hints to consumers */
@@ -105,8 +106,8 @@ static void answer_inquiry(struct hm_node *node, const struct hm_id *target)
     hm_io_queue_send(node, &node->membership->inquirer, &message);
 }
 
-static void hint(struct hm_node *node, const struct hm_id *target, uint64_t incarnation,
-                 bool suspected)
+static void send_hint(struct hm_node *node, const struct hm_id *target, uint64_t incarnation,
+                      bool suspected)
 {
     struct hm_message message = HM_MSG(hint, .target = *target, .incarnation = incarnation,
                                        .suspected = suspected, .onward = UINT32_MAX);
@@ -138,7 +139,7 @@ static void repeat_reports(struct hm_node *node)
      * been recovered, and may not know this node. */
     if (some && is_plain_member && hm_peers_pick_control(node, 1, &control) &&
         hm_swim_state(&node->swim, &control.id) == HM_SWIM_STATE_GONE) {
-        hm_generation_change_ask_absent(node);
+        hm_generation_change_query_absent(node);
     }
     struct hm_peer subjects[HM_RINGS_MAX];
     size_t count = hm_partial_view_subjects(&node->slice, subjects);
@@ -147,8 +148,8 @@ static void repeat_reports(struct hm_node *node)
             report_member(node, &subjects[i].id, true);
             /* Repeat the hint, because the failure cannot be committed without a quorum. */
             if (hints) {
-                hint(node, &subjects[i].id, hm_swim_incarnation(&node->swim, &subjects[i].id),
-                     true);
+                send_hint(node, &subjects[i].id, hm_swim_incarnation(&node->swim, &subjects[i].id),
+                          true);
             }
         }
     }
@@ -156,7 +157,7 @@ static void repeat_reports(struct hm_node *node)
 
 /* Reports a suspicion to the control nodes. Only they know the member's other observers, and can
  * query them. */
-static void tell_suspicion(struct hm_node *node, const struct hm_effect *effect, bool suspected)
+static void report_suspicion(struct hm_node *node, const struct hm_effect *effect, bool suspected)
 {
     const struct hm_id *id = &effect->peer.id;
     send_to_control(node, &HM_MSG(suspect, .target = *id, .target_addr = effect->peer.addr,
@@ -170,7 +171,7 @@ static const char *name_of(const struct hm_node *node, const struct hm_id *id)
     return member ? member->name.text : "?";
 }
 
-static void take_notice(struct hm_node *node, const struct hm_effect *effect)
+static void handle_notice(struct hm_node *node, const struct hm_effect *effect)
 {
     const struct hm_id *id = &effect->peer.id;
     if (node->report_at == HM_NEVER) {
@@ -179,16 +180,16 @@ static void take_notice(struct hm_node *node, const struct hm_effect *effect)
     hm_required_roles_look(node);
     switch (effect->notice) {
     case HM_SWIM_DOUBT:
-        tell_suspicion(node, effect, false);
+        report_suspicion(node, effect, false);
         break;
     case HM_SWIM_SUSPECT:
-        tell_suspicion(node, effect, true);
+        report_suspicion(node, effect, true);
         hm_io_queue_log(node, HM_LOG_INFO, "suspect", "name=%s", name_of(node, id));
-        hint(node, id, effect->number, true);
+        send_hint(node, id, effect->number, true);
         break;
     case HM_SWIM_ALIVE:
         hm_io_queue_log(node, HM_LOG_INFO, "alive again", "name=%s", name_of(node, id));
-        hint(node, id, effect->number, false);
+        send_hint(node, id, effect->number, false);
         break;
     case HM_SWIM_STOPPING:
         hm_io_queue_log(node, HM_LOG_INFO, "member stopping", "name=%s", name_of(node, id));
@@ -199,13 +200,13 @@ static void take_notice(struct hm_node *node, const struct hm_effect *effect)
         hm_io_queue_log(node, HM_LOG_INFO, "reported gone", "name=%s", name_of(node, id));
         report_member(node, id, true);
         /* After refused connections, a member is declared failed without being suspected first. */
-        hint(node, id, effect->number, true);
+        send_hint(node, id, effect->number, true);
         break;
     case HM_SWIM_BACK:
         hm_io_queue_log(node, HM_LOG_INFO, "failure report withdrawn", "name=%s",
                         name_of(node, id));
         report_member(node, id, false);
-        hint(node, id, effect->number, false);
+        send_hint(node, id, effect->number, false);
         break;
     case HM_SWIM_WELL:
         answer_inquiry(node, id);
@@ -218,18 +219,20 @@ static void take_notice(struct hm_node *node, const struct hm_effect *effect)
 static void pump_swim(struct hm_node *node)
 {
     struct hm_effect effect;
-    hm_swim_set_places(&node->swim, hm_feed_place(&node->feeds[HM_FEED_MEMBERS]),
-                       node->carries_state ? hm_feed_place(&node->feeds[HM_FEED_STATE])
-                                           : (struct hm_place){0, 0});
+    hm_swim_set_positions(&node->swim, hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]),
+                          node->carries_state
+                              ? hm_feed_current_position(&node->feeds[HM_FEED_STATE])
+                              : (struct hm_feed_position){0, 0});
     while (hm_io_queue_send_effects(node, &node->swim.outbox, &effect)) {
-        take_notice(node, &effect);
+        handle_notice(node, &effect);
     }
 }
 
 /* Pings and acks contain the sender's feed positions, so that a lagging node can fetch the
  * missing events. */
-static void note_places(struct hm_node *node, const struct hm_peer *from,
-                        const struct hm_place *members, const struct hm_place *state)
+static void note_positions(struct hm_node *node, const struct hm_peer *from,
+                           const struct hm_feed_position *members,
+                           const struct hm_feed_position *state)
 {
     if (node->phase != HM_PHASE_MEMBER) {
         return;
@@ -239,34 +242,34 @@ static void note_places(struct hm_node *node, const struct hm_peer *from,
     if (hm_permissions_reports_members(node, &from->id)) {
         /* A probe can report a false position, and a new slice reloads the whole catalog. A
          * consumer therefore pulls first, and the response shows whether it is too far behind. */
-        struct hm_place place = *members;
+        struct hm_feed_position place = *members;
         if (node->consumes && feed->config.leap) {
             place.position = hm_min(place.position, feed->place.position + feed->config.leap);
         }
-        hm_feed_peer_place(feed, node->now, from, place);
-    } else if (hm_feed_is_ahead(*members, hm_feed_place(feed)) &&
+        hm_feed_note_peer_position(feed, node->now, from, place);
+    } else if (hm_feed_is_ahead(*members, hm_feed_current_position(feed)) &&
                hm_peers_pick_control(node, 0, &control)) {
         /* The control node responds with its feed positions, or reports that this node is no
          * longer a member. */
         hm_io_queue_send(node, &control, &HM_MSG(ping));
     }
     if (node->carries_state && state->epoch && hm_permissions_has_rights(node, &from->id)) {
-        hm_feed_peer_place(&node->feeds[HM_FEED_STATE], node->now, from, *state);
+        hm_feed_note_peer_position(&node->feeds[HM_FEED_STATE], node->now, from, *state);
     }
 }
 
 /* Relays a stop announcement to the leader, which has asked about the stopping member. Control
  * nodes that started after the announcement have missed it, and would treat the member as
  * failed. */
-static void tell_grace(struct hm_node *node, const struct hm_peer *leader,
-                       const struct hm_id *target)
+static void relay_grace_period(struct hm_node *node, const struct hm_peer *leader,
+                               const struct hm_id *target)
 {
     uint16_t grace_s = hm_swim_grace(&node->swim, node->now, target);
     if (grace_s) {
-        struct hm_message told =
+        struct hm_message reported =
             HM_MSG(member_stops, .target = *target,
                    .incarnation = hm_swim_incarnation(&node->swim, target), .grace_s = grace_s);
-        hm_io_queue_send(node, leader, &told);
+        hm_io_queue_send(node, leader, &reported);
     }
 }
 
@@ -275,16 +278,16 @@ static void tell_grace(struct hm_node *node, const struct hm_peer *leader,
 static void on_suspect(struct hm_node *node, const struct hm_sender *sender,
                        const struct hm_suspect *suspect)
 {
-    bool asked = hm_peers_is_control(node, &sender->peer.id);
+    bool requested = hm_peers_is_control(node, &sender->peer.id);
     bool own = hm_id_equal(&sender->peer.id, &node->id);
     if (node->control.raft) {
         /* Control nodes are also observers; only the leader relays suspicions. */
         struct hm_id leader = hm_raft_leader(node->control.raft);
-        asked = hm_id_equal(&leader, &sender->peer.id);
+        requested = hm_id_equal(&leader, &sender->peer.id);
     }
-    if (asked && (!own || !hm_id_equal(&suspect->by, &node->id))) {
+    if (requested && (!own || !hm_id_equal(&suspect->by, &node->id))) {
         node->membership->inquirer = sender->peer;
-        tell_grace(node, &sender->peer, &suspect->target);
+        relay_grace_period(node, &sender->peer, &suspect->target);
         hm_swim_inquire(&node->swim, node->now, suspect);
     }
     /* A suspicion is accepted only from the observer that the message specifies. */
@@ -303,15 +306,15 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
     }
     struct hm_message heard = *message;
     if (heard.kind == HM_MSG_stopping) { /* from another generation, and unverified */
-        heard.stopping.grace_s = (uint16_t)hm_min(heard.stopping.grace_s, TOLD_GRACE_S);
+        heard.stopping.grace_s = (uint16_t)hm_min(heard.stopping.grace_s, RELAYED_GRACE_MAX_S);
     }
     (void)hm_swim_input(&node->swim, node->now, &sender->peer, &heard);
     if (message->kind == HM_MSG_ping) {
         hm_joining_on_member(node, &sender->peer);
         hm_view_refresh_on_member(node, sender);
-        note_places(node, &sender->peer, &message->ping.members, &message->ping.state);
+        note_positions(node, &sender->peer, &message->ping.members, &message->ping.state);
     } else if (message->kind == HM_MSG_ack) {
-        note_places(node, &sender->peer, &message->ack.members, &message->ack.state);
+        note_positions(node, &sender->peer, &message->ack.members, &message->ack.state);
     }
 }
 
@@ -335,20 +338,20 @@ static void pass_on_stopping(struct hm_node *node, const struct hm_message *mess
 void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
-    struct hm_message told = *message;
+    struct hm_message reported = *message;
     if (message->kind == HM_MSG_member_stops && !node->is_control) {
         return; /* only control nodes accept relayed announcements */
     }
     if (message->kind == HM_MSG_stopping) {
-        told = HM_MSG(member_stops, .target = sender->peer.id,
-                      .incarnation = message->stopping.incarnation,
-                      .grace_s = message->stopping.grace_s);
+        reported = HM_MSG(member_stops, .target = sender->peer.id,
+                          .incarnation = message->stopping.incarnation,
+                          .grace_s = message->stopping.grace_s);
     }
-    struct hm_member_stops *stops = &told.member_stops;
+    struct hm_member_stops *stops = &reported.member_stops;
     bool is_from_control = hm_peers_is_control(node, &sender->peer.id);
     if ((!is_from_control && !hm_id_equal(&sender->peer.id, &stops->target)) ||
         (!hm_sender_is_signed(sender) && !hm_id_equal(&sender->peer.id, &node->id))) {
-        stops->grace_s = (uint16_t)hm_min(stops->grace_s, TOLD_GRACE_S);
+        stops->grace_s = (uint16_t)hm_min(stops->grace_s, RELAYED_GRACE_MAX_S);
     }
     const struct hm_member *member = hm_members_find(&node->view->members, &stops->target);
     struct hm_peer target = member ? (struct hm_peer){member->id, member->addr} : sender->peer;
@@ -357,8 +360,8 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sen
     }
     bool is_news = hm_swim_state(&node->swim, &target.id) != HM_SWIM_STATE_STOPPING ||
                    hm_swim_incarnation(&node->swim, &target.id) < stops->incarnation ||
-                   (stops->grace_s > TOLD_GRACE_S &&
-                    hm_swim_grace(&node->swim, node->now, &target.id) <= TOLD_GRACE_S);
+                   (stops->grace_s > RELAYED_GRACE_MAX_S &&
+                    hm_swim_grace(&node->swim, node->now, &target.id) <= RELAYED_GRACE_MAX_S);
     bool is_passed_on = message->kind == HM_MSG_member_stops && is_from_control;
     if (node->control.raft) {
         hm_swim_attend(&node->swim, node->now, &target);
@@ -367,7 +370,7 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sen
         &node->swim, node->now, &target,
         &HM_MSG(stopping, .incarnation = stops->incarnation, .grace_s = stops->grace_s));
     if (is_news && !is_passed_on) {
-        pass_on_stopping(node, &told);
+        pass_on_stopping(node, &reported);
     }
 }
 
@@ -382,7 +385,7 @@ void hm_membership_notify_stopping(struct hm_node *node)
         hm_io_queue_send(node, &observers[i], &message);
     }
     send_to_control(node, &message);
-    if (message.stopping.grace_s > TOLD_GRACE_S) {
+    if (message.stopping.grace_s > RELAYED_GRACE_MAX_S) {
         /* A longer grace period requires a signed stream. The datagrams are the fallback if no
          * stream opens in time. */
         struct hm_peer controls[HM_PEERS_MAX];
@@ -425,7 +428,7 @@ static void suspect_refusing(struct hm_node *node, const struct hm_addr *,
     }
 }
 
-const struct hm_subsystem hm_part_membership = {
+const struct hm_subsystem hm_subsystem_membership = {
     .stream_down = look_at_member,
     .refused = suspect_refusing,
     .size = sizeof(struct hm_membership),

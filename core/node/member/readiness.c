@@ -60,14 +60,14 @@ static void close_required(struct hm_node *node)
 
 /* ---- members with a required role ---- */
 
-static bool is_heard(const struct hm_node *node, const struct hm_id *id)
+static bool is_responsive(const struct hm_node *node, const struct hm_id *id)
 {
     return hm_id_equal(id, &node->id) || (hm_swim_state(&node->swim, id) != HM_SWIM_STATE_UNKNOWN &&
                                           hm_swim_state(&node->swim, id) != HM_SWIM_STATE_GONE &&
                                           hm_swim_incarnation(&node->swim, id) > 0);
 }
 
-enum finding { HEARD, UNHEARD, GONE, NOBODY };
+enum finding { RESPONSIVE, UNRESPONSIVE, GONE, NOBODY };
 
 /* Returns the best state among all members that have the role. */
 static enum finding find_role(const struct hm_node *node, const char *role)
@@ -75,16 +75,18 @@ static enum finding find_role(const struct hm_node *node, const char *role)
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
     enum finding found = NOBODY;
-    while (found != HEARD && (member = hm_members_next(&node->view->members, role, &walk))) {
+    while (found != RESPONSIVE && (member = hm_members_next(&node->view->members, role, &walk))) {
         bool gone = hm_swim_state(&node->swim, &member->id) == HM_SWIM_STATE_GONE;
-        enum finding one = is_heard(node, &member->id) ? HEARD : gone ? GONE : UNHEARD;
+        enum finding one = is_responsive(node, &member->id) ? RESPONSIVE
+                           : gone                           ? GONE
+                                                            : UNRESPONSIVE;
         found = hm_min(one, found);
     }
     return found;
 }
 
 /* Makes SWIM probe the members with the role, one after another, until a member responds. */
-static void attend(struct hm_node *node, const struct hm_required_role *required)
+static void probe_role_members(struct hm_node *node, const struct hm_required_role *required)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
@@ -124,7 +126,7 @@ static void tick_required(struct hm_node *node)
     required->changed = true;
     required->look_at = node->now + (is_calm(required) ? LOOK_MS : LOOK_SOON_MS);
     for (size_t i = 0; i < required->count; i++) {
-        attend(node, &required->roles[i]);
+        probe_role_members(node, &required->roles[i]);
     }
 }
 
@@ -134,7 +136,7 @@ static hm_ms required_deadline(const struct hm_node *node)
     return node->required_roles->look_at;
 }
 
-static void judge(struct hm_node *node, struct hm_required_role *role)
+static void check_required_role(struct hm_node *node, struct hm_required_role *role)
 {
     enum finding found = find_role(node, role->role);
     bool live = role->live;
@@ -143,12 +145,12 @@ static void judge(struct hm_node *node, struct hm_required_role *role)
     } else if (role->gone_at == HM_NEVER) {
         role->gone_at = node->now;
     }
-    if (found == HEARD) {
+    if (found == RESPONSIVE) {
         live = true;
     } else if (found == NOBODY || (found == GONE && node->now >= role->gone_at + CALM_MS)) {
         live = false;
     }
-    if (live != role->live && node->ready_told) {
+    if (live != role->live && node->ready_reported) {
         hm_io_queue_log(node, live ? HM_LOG_INFO : HM_LOG_WARN,
                         live ? "ready again" : "no longer ready",
                         "reason=\"a live node with role %s is required\"", role->role);
@@ -161,7 +163,7 @@ static void pump_required(struct hm_node *node)
     struct hm_required_roles *required = node->required_roles;
     if (required->changed || !is_calm(required)) {
         for (size_t i = 0; i < required->count; i++) {
-            judge(node, &required->roles[i]);
+            check_required_role(node, &required->roles[i]);
         }
         required->changed = false;
     }
@@ -174,7 +176,7 @@ const char *hm_required_roles_missing(const struct hm_node *node)
     return found ? found->role : NULL;
 }
 
-const struct hm_subsystem hm_part_required_roles = {
+const struct hm_subsystem hm_subsystem_required_roles = {
     .size = sizeof(struct hm_required_roles),
     .init = open_required,
     .phases = HM_IN(MEMBER),
@@ -197,7 +199,7 @@ bool hm_node_is_ready(const struct hm_node *node)
  * after joining to contact its leader and start serving. A client that acts immediately on an
  * earlier readiness signal would find no quorum or no data. A delay of more than a second is a
  * fault, which `hivemind status` reports. */
-static bool settles(struct hm_node *node)
+static bool is_settling(struct hm_node *node)
 {
     const struct hm_raft *raft = node->control.raft;
     if ((!raft || hm_raft_has_quorum(raft, node->now)) && hm_roles_all_serve(node)) {
@@ -209,8 +211,8 @@ static bool settles(struct hm_node *node)
 
 static void check_ready(struct hm_node *node)
 {
-    if (!node->ready_told && hm_node_is_ready(node) && !settles(node)) {
-        node->ready_told = true;
+    if (!node->ready_reported && hm_node_is_ready(node) && !is_settling(node)) {
+        node->ready_reported = true;
         hm_io_queue_log(node, HM_LOG_INFO, "ready", "name=%s members=%llu", node->config.name.text,
                         (unsigned long long)node->view->total);
         hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_READY});
@@ -221,7 +223,7 @@ static void check_ready(struct hm_node *node)
  * records since when every check has found a role that is not serving. */
 static void look_whether_roles_serve(struct hm_node *node)
 {
-    if (node->ready_told && node->now >= node->serves_look_at) {
+    if (node->ready_reported && node->now >= node->serves_look_at) {
         node->serves_look_at = node->now + SERVES_LOOK_MS;
         if (hm_roles_all_serve(node)) {
             node->unserved_since = 0;
@@ -240,10 +242,10 @@ static void settle_ready(struct hm_node *node)
 
 static hm_ms ready_deadline(const struct hm_node *node)
 {
-    if (!node->ready_told && node->now < node->settled_by) {
+    if (!node->ready_reported && node->now < node->settled_by) {
         return hm_min(node->settled_by, node->now + SETTLE_LOOK_MS);
     }
     return node->unserved_since ? node->serves_look_at : HM_NEVER;
 }
 
-const struct hm_subsystem hm_part_ready = {.settle = settle_ready, .deadline = ready_deadline};
+const struct hm_subsystem hm_subsystem_ready = {.settle = settle_ready, .deadline = ready_deadline};

@@ -17,12 +17,12 @@
 
 #define LOOK_MS       1000u
 #define LISTED_WANTED 3u /* nodes of each role that a plain host wants in its list */
-#define ASKS          3u
+#define REQUESTS      3u
 
 /* ---- the trusted list ---- */
 
-void hm_trust_sync_on_ask(struct hm_node *node, const struct hm_sender *sender,
-                          const struct hm_message *)
+void hm_trust_sync_on_request(struct hm_node *node, const struct hm_sender *sender,
+                              const struct hm_message *)
 {
     /* All non-members share a limit of one response per second, so they cannot use up a member's
      * limit. */
@@ -45,7 +45,7 @@ void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
         !(is_known || hm_trust_is_certified(node, sender, list->cluster, list->certificate))) {
         return;
     }
-    hm_trust_take(node, list);
+    hm_trust_accept_list(node, list);
     if (!hm_trust_is_control(node, &sender->key) && !is_known) {
         return; /* a former control node, whose list is older */
     }
@@ -63,12 +63,12 @@ void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
 /* Handles a trusted control node's response to a join. A node that is rejected, or whose
  * unverified generation was wrong, will never receive data that replaces its unverified state.
  * The node therefore restarts. */
-static void hear_control(struct hm_node *node, const struct hm_joined *digest)
+static void handle_control_reply(struct hm_node *node, const struct hm_joined *digest)
 {
     node->refusal = hm_joining_obstacle_of(digest->status) ? (enum hm_status)digest->status : HM_OK;
     bool is_astray = digest->status == HM_OK && digest->generation != node->generation &&
                      digest->generation >> 32 <= node->generation >> 32 &&
-                     digest->members_place.epoch >= node->trust->date.epoch;
+                     digest->members_feed_position.epoch >= node->trust->date.epoch;
     if ((node->refusal != HM_OK || is_astray) && hm_initial_sync_is_unverified(node) &&
         node->phase < HM_PHASE_STOPPING) {
         hm_io_queue_log(node, HM_LOG_WARN,
@@ -80,13 +80,13 @@ static void hear_control(struct hm_node *node, const struct hm_joined *digest)
     }
 }
 
-bool hm_trust_sync_takes_digest(struct hm_node *node, const struct hm_sender *sender,
-                                const struct hm_joined *digest)
+bool hm_trust_sync_accepts_digest(struct hm_node *node, const struct hm_sender *sender,
+                                  const struct hm_joined *digest)
 {
     const struct hm_node_with_key *listed = hm_trust_find_key(node, &sender->key);
     bool is_control = listed && listed->control && !hm_sender_is_revoked(sender);
     if (is_control && hm_joining_is_own_call(node, digest->call)) {
-        hear_control(node, digest);
+        handle_control_reply(node, digest);
     }
     if (digest->status != HM_OK || is_control) {
         return true;
@@ -95,7 +95,7 @@ bool hm_trust_sync_takes_digest(struct hm_node *node, const struct hm_sender *se
         return false;
     }
     if (digest->whole) {
-        hm_trust_ask(node, &sender->peer);
+        hm_trust_request_list(node, &sender->peer);
         hm_joining_distrust(node, &sender->peer.addr);
         return false;
     }
@@ -123,9 +123,9 @@ void hm_trust_sync_on_event(struct hm_node *node, const struct hm_event *event)
     /* Spread the requests of hosts to about 1000 per second. */
     hm_ms later = node->carries_state ? 0 : hm_random_below(&node->random, node->view->total + 1);
     trust->is_outdated = true;
-    trust->wanted = (struct hm_place){event->epoch, event->index};
-    trust->look_at = trust->asks_left ? trust->look_at : node->now + later;
-    trust->asks_left = node->is_control ? 0 : ASKS;
+    trust->wanted = (struct hm_feed_position){event->epoch, event->index};
+    trust->look_at = trust->requests_left ? trust->look_at : node->now + later;
+    trust->requests_left = node->is_control ? 0 : REQUESTS;
 }
 
 /* Returns true if, for one of the member's roles, the trusted list has too few nodes that a
@@ -208,8 +208,9 @@ static void tick_trust(struct hm_node *node)
         return;
     }
     trust->look_at = node->now + LOOK_MS;
-    if (trust->asks_left < ASKS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
-        trust->asks_left = 0; /* only after one request, because the list may be ahead of the log */
+    if (trust->requests_left < REQUESTS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
+        trust->requests_left =
+            0; /* only after one request, because the list may be ahead of the log */
     }
     bool waits = hm_trust_sync_waits(node, &roles);
     if (follow_control(node)) {
@@ -220,9 +221,9 @@ static void tick_trust(struct hm_node *node)
         if (waits && may_have_more(node)) {
             hm_event_log_resubmit_start(node);
         }
-    } else if (trust->asks_left || (waits && node->now >= trust->asks_at)) {
-        trust->asks_left -= trust->asks_left > 0;
-        trust->asks_at = node->now + LOOK_MS;
+    } else if (trust->requests_left || (waits && node->now >= trust->request_at)) {
+        trust->requests_left -= trust->requests_left > 0;
+        trust->request_at = node->now + LOOK_MS;
         hm_known_members_want_fresh(node, 0);
     } else if (node->provenance.trusted != HM_STATE_FROM_CONTROL) {
         hm_known_members_want_fresh(node, LOOK_MS);
@@ -241,11 +242,11 @@ static void free_trust(struct hm_node *node)
 {
     hm_node_key_fini(&node->trust->key);
     hm_root_key_fini(&node->trust->root);
-    hm_buf_fini(&node->trust->letter);
+    hm_buf_fini(&node->trust->endorsement);
     hm_free(node->trust->nodes);
 }
 
-const struct hm_subsystem hm_part_trust = {
+const struct hm_subsystem hm_subsystem_trust = {
     .size = sizeof(struct hm_trust),
     .phases = HM_IN(MEMBER),
     .tick = tick_trust,

@@ -3,17 +3,17 @@
 
 #include "core/node/runtime/node_struct.h"
 
-/* Handle the messages trusted_ask and trusted_nodes. */
-void hm_trust_sync_on_ask(struct hm_node *node, const struct hm_sender *sender,
-                          const struct hm_message *message);
+/* Handle the messages trusted_query and trusted_nodes. */
+void hm_trust_sync_on_request(struct hm_node *node, const struct hm_sender *sender,
+                              const struct hm_message *message);
 void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);
 /* Returns true if this response to a join may be processed. A consumer's digest is accepted only
  * if no control node has responded for a second, and only for this node's cluster and
  * generation. A digest that claims to be complete (`whole`) is accepted only from a trusted
  * control node. */
-HM_MUST_USE bool hm_trust_sync_takes_digest(struct hm_node *node, const struct hm_sender *sender,
-                                            const struct hm_joined *digest);
+HM_MUST_USE bool hm_trust_sync_accepts_digest(struct hm_node *node, const struct hm_sender *sender,
+                                              const struct hm_joined *digest);
 /* Schedules a refresh of the trusted list, because an event reports that the list has changed. */
 void hm_trust_sync_on_event(struct hm_node *node, const struct hm_event *event);
 /* Schedules a refresh of the trusted list if an event about this member affects the list. A new

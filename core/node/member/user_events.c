@@ -10,12 +10,13 @@
 
 /* A zeroed struct is a valid initial state. */
 struct hm_user_events {
-    struct hm_place told; /* the last event of feed `members` that was delivered to the modules */
+    struct hm_feed_position
+        reported; /* the last event of feed `members` that was delivered to the modules */
 };
 
-struct hm_place hm_user_events_delivered(const struct hm_node *node)
+struct hm_feed_position hm_user_events_delivered(const struct hm_node *node)
 {
-    return node->user_events->told;
+    return node->user_events->reported;
 }
 
 /* ---- delivery ---- */
@@ -34,20 +35,20 @@ static void note_caught_up(struct hm_node *node)
 
 bool hm_user_events_is_news(struct hm_node *node, const struct hm_event *event)
 {
-    struct hm_place place = {event->epoch, event->members_position};
-    bool news = hm_feed_is_ahead(place, node->user_events->told);
+    struct hm_feed_position place = {event->epoch, event->members_position};
+    bool news = hm_feed_is_ahead(place, node->user_events->reported);
     /* A node that follows both feeds can receive an event twice. Only the copy from feed
      * `members` is delivered. */
     if (event->members_position == 0 || !news) {
         return false;
     }
-    node->user_events->told = place;
+    node->user_events->reported = place;
     return !node->is_control || node->caught_up;
 }
 
-void hm_user_events_skip(struct hm_node *node, struct hm_place place)
+void hm_user_events_skip(struct hm_node *node, struct hm_feed_position place)
 {
-    node->user_events->told = place;
+    node->user_events->reported = place;
 }
 
 /* ---- submission ---- */
@@ -79,5 +80,5 @@ void hm_user_events_submitted(struct hm_node *node, const struct hm_call *call,
                                .index = answer->index, .data = answer->data));
 }
 
-const struct hm_subsystem hm_part_user_events = {.size = sizeof(struct hm_user_events),
-                                                 .pump = note_caught_up};
+const struct hm_subsystem hm_subsystem_user_events = {.size = sizeof(struct hm_user_events),
+                                                      .pump = note_caught_up};

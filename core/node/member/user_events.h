@@ -8,9 +8,9 @@
  * `members`, and is later than the last delivered event. Marks the event as delivered. */
 bool hm_user_events_is_news(struct hm_node *node, const struct hm_event *event);
 /* Returns the position of the last event of feed `members` that was delivered to the modules. */
-struct hm_place hm_user_events_delivered(const struct hm_node *node);
+struct hm_feed_position hm_user_events_delivered(const struct hm_node *node);
 /* Marks all events up to `place` as delivered, and all later events as undelivered. */
-void hm_user_events_skip(struct hm_node *node, struct hm_place place);
+void hm_user_events_skip(struct hm_node *node, struct hm_feed_position place);
 void hm_user_events_on_emit(struct hm_node *node, const struct hm_request *request);
 /* Hooks of HM_CALL_COMMAND. */
 void hm_user_events_submitted(struct hm_node *node, const struct hm_call *call,

@@ -27,7 +27,7 @@
 /* Sends a join to a control node, or sometimes to an address under `join`. The control plane may
  * have moved while this node was isolated. Then no known address responds, and the names under
  * `join` resolve to new addresses. */
-static void seek(struct hm_node *node)
+static void seek_cluster(struct hm_node *node)
 {
     struct hm_peer peer = {{{0}}};
     uint64_t join_count = node->config.join_count;
@@ -45,7 +45,7 @@ static void seek(struct hm_node *node)
         found = !hm_addr_is_none(&peer.addr);
     }
     if (found) {
-        node->slices->fresh_call = hm_joining_ask(node, &peer);
+        node->known_members->fresh_call = hm_joining_send(node, &peer);
     }
     /* Resolve the names again for the next attempt. */
     hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_RESOLVE});
@@ -53,7 +53,7 @@ static void seek(struct hm_node *node)
 
 void hm_view_refresh_note_partition(struct hm_node *node, bool cut_off)
 {
-    struct hm_slices *slices = node->slices;
+    struct hm_known_members *slices = node->known_members;
     if (!cut_off) {
         slices->seek_at = HM_NEVER;
     } else if (slices->seek_at == HM_NEVER) {
@@ -74,7 +74,7 @@ static bool is_moved_control(const struct hm_node *node, const struct hm_sender 
 
 void hm_view_refresh_on_member(struct hm_node *node, const struct hm_sender *sender)
 {
-    struct hm_slices *slices = node->slices;
+    struct hm_known_members *slices = node->known_members;
     bool may_refresh =
         !node->is_control && node->phase == HM_PHASE_MEMBER && node->now >= slices->follow_at;
     if (!may_refresh || !is_moved_control(node, sender)) {
@@ -83,46 +83,46 @@ void hm_view_refresh_on_member(struct hm_node *node, const struct hm_sender *sen
     hm_known_members_want_fresh(node, 0);
     slices->follow_at = node->now + FRESH_SELDOM_MS;
     slices->fresh_at = node->now + FRESH_AGAIN_MS;
-    slices->fresh_call = hm_joining_ask(node, &sender->peer);
+    slices->fresh_call = hm_joining_send(node, &sender->peer);
 }
 
 static void tick_fresh_slice(struct hm_node *node)
 {
     struct hm_peer control;
-    if (node->now < node->slices->fresh_at || node->phase != HM_PHASE_MEMBER) {
+    if (node->now < node->known_members->fresh_at || node->phase != HM_PHASE_MEMBER) {
         return;
     }
     if (hm_trust_has_unverified_members(node)) { /* unverified members may hide the control nodes */
-        node->slices->fresh_at =
+        node->known_members->fresh_at =
             node->now + FRESH_AGAIN_MS + hm_random_below(&node->random, FRESH_AGAIN_MS);
         if (hm_trust_pick_control(node, &control)) {
-            node->slices->fresh_call = hm_joining_ask(node, &control);
+            node->known_members->fresh_call = hm_joining_send(node, &control);
         }
-        if (node->slices->fresh_tries++ % 2) { /* the control nodes may have changed */
-            hm_joining_ask_soon(node, NULL);
+        if (node->known_members->fresh_tries++ % 2) { /* the control nodes may have changed */
+            hm_joining_send_soon(node, NULL);
         }
         return;
     }
     /* If the node is isolated or does not urgently need a new slice, it remains a member and
      * retries at a low rate. */
-    if (node->now >= node->slices->seek_at || node->slices->fresh_can_wait) {
-        node->slices->fresh_at =
+    if (node->now >= node->known_members->seek_at || node->known_members->fresh_can_wait) {
+        node->known_members->fresh_at =
             node->now + FRESH_SELDOM_MS + hm_random_below(&node->random, FRESH_SELDOM_MS);
-        seek(node);
+        seek_cluster(node);
         return;
     }
-    bool seldom = node->slices->fresh_by_joining;
-    if (node->slices->fresh_tries++ >= FRESH_TRIES && !seldom) {
-        node->slices->fresh_at = HM_NEVER;
-        node->slices->fresh_by_joining = true;
+    bool seldom = node->known_members->fresh_by_joining;
+    if (node->known_members->fresh_tries++ >= FRESH_TRIES && !seldom) {
+        node->known_members->fresh_at = HM_NEVER;
+        node->known_members->fresh_by_joining = true;
         hm_phase_enter(node, HM_PHASE_JOINING, "no control node sent a member list");
         return;
     }
     hm_ms wait = seldom ? FRESH_SELDOM_MS : FRESH_AGAIN_MS;
-    node->slices->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
+    node->known_members->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
     if (hm_trust_pick_control(node, &control)) {
         control = hm_moved_voters_whereabouts(node, &control);
-        node->slices->fresh_call = hm_joining_ask(node, &control);
+        node->known_members->fresh_call = hm_joining_send(node, &control);
     }
 }
 
@@ -131,21 +131,21 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
 {
     const struct hm_view *view = node->view;
     HM_LOCAL(hm_buf, known);
-    HM_LOCAL(hm_buf, told);
+    HM_LOCAL(hm_buf, reported);
     bool same = !hm_trust_has_unverified_members(node) &&
                 view->members.count == digest->members_count &&
-                view->epoch == digest->members_place.epoch &&
-                view->members_position == digest->members_place.position;
+                view->epoch == digest->members_feed_position.epoch &&
+                view->members_position == digest->members_feed_position.position;
     for (uint32_t i = 0; i < digest->members_count && same; i++) {
         const struct hm_member *member = hm_members_find(&view->members, &digest->members[i].id);
         if (!member) {
             return false;
         }
         hm_buf_clear(&known);
-        hm_buf_clear(&told);
+        hm_buf_clear(&reported);
         hm_message_encode(&known, &HM_MSG(join, .member = *member));
-        hm_message_encode(&told, &HM_MSG(join, .member = digest->members[i]));
-        same = hm_bytes_equal(hm_buf_view(&known), hm_buf_view(&told));
+        hm_message_encode(&reported, &HM_MSG(join, .member = digest->members[i]));
+        same = hm_bytes_equal(hm_buf_view(&known), hm_buf_view(&reported));
     }
     return same;
 }
@@ -156,14 +156,14 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
 bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
 {
     /* A control node responds to a forwarded join by requesting a new, direct join. */
-    bool is_later =
-        digest->call > node->slices->fresh_call && hm_joining_is_own_call(node, digest->call);
+    bool is_later = digest->call > node->known_members->fresh_call &&
+                    hm_joining_is_own_call(node, digest->call);
     /* Other nodes can trigger joins from this node, and each response would replace all members. */
-    bool is_unasked =
-        node->slices->fresh_can_wait && node->slices->answered_call == node->slices->fresh_call;
-    bool wants_digest =
-        node->phase == HM_PHASE_MEMBER && node->slices->fresh_at != HM_NEVER && !is_unasked;
-    bool is_response = digest->call == node->slices->fresh_call || is_later;
+    bool is_unsolicited = node->known_members->fresh_can_wait &&
+                          node->known_members->answered_call == node->known_members->fresh_call;
+    bool wants_digest = node->phase == HM_PHASE_MEMBER &&
+                        node->known_members->fresh_at != HM_NEVER && !is_unsolicited;
+    bool is_response = digest->call == node->known_members->fresh_call || is_later;
     bool is_usable = digest->status == HM_OK && digest->whole && digest->cluster == node->cluster &&
                      digest->generation == node->generation;
     if (!wants_digest || !is_response || !is_usable || hm_known_members_outrun(node, digest)) {
@@ -172,9 +172,9 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     uint64_t joined = own ? own->joined : 0;
     bool is_news = !knows_members(node, digest);
-    node->slices->fresh_at = HM_NEVER;
-    node->slices->answered_call = node->slices->fresh_call;
-    hm_known_members_take_digest(node, digest);
+    node->known_members->fresh_at = HM_NEVER;
+    node->known_members->answered_call = node->known_members->fresh_call;
+    hm_known_members_apply_digest(node, digest);
     own = hm_members_find(&node->view->members, &node->id);
     if (own && own->joined != joined) {
         hm_local_services_republish(node);
@@ -188,8 +188,9 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
 
 void hm_view_refresh_renew_soon(struct hm_node *node)
 {
-    if (node->slices->fresh_can_wait && node->slices->fresh_at != HM_NEVER) {
-        node->slices->fresh_at = hm_min(node->slices->fresh_at, node->now + FRESH_AGAIN_MS);
+    if (node->known_members->fresh_can_wait && node->known_members->fresh_at != HM_NEVER) {
+        node->known_members->fresh_at =
+            hm_min(node->known_members->fresh_at, node->now + FRESH_AGAIN_MS);
     }
 }
 
@@ -208,10 +209,10 @@ static void plan_renewal(struct hm_node *node)
 
 static hm_ms fresh_slice_deadline(const struct hm_node *node)
 {
-    return node->slices->fresh_at;
+    return node->known_members->fresh_at;
 }
 
-const struct hm_subsystem hm_part_slice_refresh = {
+const struct hm_subsystem hm_subsystem_view_refresh = {
     .phases = HM_IN(MEMBER),
     .tick = tick_fresh_slice,
     .deadline = fresh_slice_deadline,

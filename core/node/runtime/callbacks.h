@@ -44,7 +44,7 @@ struct hm_whom {
      * itself. */
     bool is_direct;
     bool by_control;        /* route through a trusted control node, which authorizes the request */
-    struct hm_id asker;     /* the origin of a forwarded role request; none: this node */
+    struct hm_id requester; /* the origin of a forwarded role request; none: this node */
     struct hm_addr cluster; /* a node of another cluster; none: one of this cluster */
 };
 

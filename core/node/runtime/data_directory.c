@@ -29,7 +29,7 @@ static struct hm_file_write *add_write(struct hm_disk_queue *disk, enum hm_disk_
     return write;
 }
 
-void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes content)
+void hm_data_save_file(struct hm_node *node, const char *file, struct hm_bytes content)
 {
     if (!node->config.durable) {
         return;
@@ -46,7 +46,7 @@ void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes c
     }
 }
 
-bool hm_data_keep_copy(struct hm_node *node, const char *file, struct hm_buf *content)
+bool hm_data_save_copy(struct hm_node *node, const char *file, struct hm_buf *content)
 {
     struct hm_disk_queue *disk = node->disk_queue;
     if (disk->copy || !node->config.durable) {
@@ -75,7 +75,7 @@ void hm_data_drop_file(struct hm_node *node, const char *file)
     }
 }
 
-bool hm_data_files_are_kept(const struct hm_node *node)
+bool hm_data_files_are_durable(const struct hm_node *node)
 {
     return node->disk_queue->count == 0;
 }
@@ -214,17 +214,17 @@ static void keep_identity(struct hm_node *node, struct hm_address *controls, uin
                                                             .controls = controls,
                                                             .controls_count = count,
                                                             .addr = node->config.addr});
-    hm_data_keep_file(node, HM_NODE_IDENTITY_FILE, hm_buf_view(&bytes));
+    hm_data_save_file(node, HM_NODE_IDENTITY_FILE, hm_buf_view(&bytes));
 }
 
-void hm_data_keep_identity(struct hm_node *node)
+void hm_data_save_identity(struct hm_node *node)
 {
     struct hm_address known[HM_NODE_KNOWN_MAX];
     uint32_t count = update_known(node, known);
     keep_identity(node, known, count);
 }
 
-void hm_data_keep_known(struct hm_node *node)
+void hm_data_save_known(struct hm_node *node)
 {
     struct hm_addr known[HM_NODE_KNOWN_MAX];
     size_t count = list_known(node, known);
@@ -233,11 +233,11 @@ void hm_data_keep_known(struct hm_node *node)
         same = hm_addr_equal(&known[i], &node->known[i]);
     }
     if (count && !same) {
-        hm_data_keep_identity(node);
+        hm_data_save_identity(node);
     }
 }
 
-void hm_data_keep_way(struct hm_node *node, const struct hm_addr *to)
+void hm_data_save_way(struct hm_node *node, const struct hm_addr *to)
 {
     struct hm_address control = {.addr = *to};
     keep_identity(node, &control, 1);

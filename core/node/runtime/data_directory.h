@@ -9,16 +9,16 @@
 
 /* Queues the replacement of a small file in the data directory. Copies `content`. Does nothing
  * if the node has no data directory. */
-void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes content);
+void hm_data_save_file(struct hm_node *node, const char *file, struct hm_bytes content);
 /* Replaces a large, non-essential cache file, or removes the file if `content` is empty. The
  * write runs concurrently with other writes, and the caller must retry after a failure. Takes
  * ownership of `content`. Returns false and frees `content` if the previous cache file write is
  * still in flight, or if the node has no data directory. */
-bool hm_data_keep_copy(struct hm_node *node, const char *file, struct hm_buf *content);
+bool hm_data_save_copy(struct hm_node *node, const char *file, struct hm_buf *content);
 /* Queues the removal of a small file. */
 void hm_data_drop_file(struct hm_node *node, const char *file);
 /* Returns true if all small files are durable. */
-bool hm_data_files_are_kept(const struct hm_node *node);
+bool hm_data_files_are_durable(const struct hm_node *node);
 /* Returns the sequence number of the last pending write of a file whose name starts with
  * `prefix`, or 0 if all such files are durable. */
 uint64_t hm_data_last_write(const struct hm_node *node, const char *prefix);
@@ -39,16 +39,16 @@ void hm_data_put_identity(struct hm_buf *out, const struct hm_node_identity *ide
 bool hm_data_get_identity(struct hm_bytes content, struct hm_arena *arena,
                           struct hm_node_identity *out);
 /* Writes the file `identity` from the node's current state. */
-void hm_data_keep_identity(struct hm_node *node);
+void hm_data_save_identity(struct hm_node *node);
 /* Writes the file `identity` if the addresses to contact after a restart have changed. */
-void hm_data_keep_known(struct hm_node *node);
+void hm_data_save_known(struct hm_node *node);
 /* Writes the file `identity` with `to` as the only address to contact, for a node that will
  * restart with an empty log. */
-void hm_data_keep_way(struct hm_node *node, const struct hm_addr *to);
+void hm_data_save_way(struct hm_node *node, const struct hm_addr *to);
 
-/* Returns true while a write of hm_data_keep_copy() is in flight. */
+/* Returns true while a write of hm_data_save_copy() is in flight. */
 bool hm_data_copy_is_in_flight(const struct hm_node *node);
-/* Returns true if the last write of hm_data_keep_copy() failed. */
+/* Returns true if the last write of hm_data_save_copy() failed. */
 bool hm_data_copy_has_failed(const struct hm_node *node);
 /* Logs an error for each small file that is still queued, with the last disk error as the reason.
  */

@@ -11,7 +11,7 @@ struct hm_data_format {
     uint32_t number; /* the format in the file `format`; 0: the file does not exist */
 };
 
-const struct hm_subsystem hm_part_data_format = {.size = sizeof(struct hm_data_format)};
+const struct hm_subsystem hm_subsystem_data_format = {.size = sizeof(struct hm_data_format)};
 
 static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
                                  struct hm_buf *error)
@@ -54,6 +54,6 @@ void hm_data_format_keep(struct hm_node *node)
     }
     HM_LOCAL(hm_buf, text);
     hm_format_file_put(format, &text);
-    hm_data_keep_file(node, HM_NODE_FORMAT_FILE, hm_buf_view(&text));
+    hm_data_save_file(node, HM_NODE_FORMAT_FILE, hm_buf_view(&text));
     node->data_format->number = format;
 }

@@ -12,10 +12,10 @@
 #define PLACES 256u
 
 struct hm_refused_peers {
-    hm_ms tell_at[PLACES]; /* earliest time for the next message */
+    hm_ms announce_at[PLACES]; /* earliest time for the next message */
 };
 
-const struct hm_subsystem hm_part_refused_peers = {.size = sizeof(struct hm_refused_peers)};
+const struct hm_subsystem hm_subsystem_refused_peers = {.size = sizeof(struct hm_refused_peers)};
 
 uint64_t hm_generation_mark(const struct hm_node *node)
 {
@@ -23,7 +23,7 @@ uint64_t hm_generation_mark(const struct hm_node *node)
     return mark ? mark : node->cluster; /* 0 is reserved for nodes without a cluster */
 }
 
-void hm_generation_take(struct hm_node *node, uint64_t generation)
+void hm_generation_adopt(struct hm_node *node, uint64_t generation)
 {
     node->generation = generation;
     node->generation_durable = generation;
@@ -46,12 +46,12 @@ const char *hm_generation_fence_text(void)
 bool hm_generation_may_notify(struct hm_node *node, const struct hm_id *id,
                               enum hm_message_kind kind)
 {
-    hm_ms *tell_at =
-        &node->refused_peers->tell_at[hm_hash_id(node->config.seed + kind, id) % PLACES];
-    if (node->now < *tell_at) {
+    hm_ms *announce_at =
+        &node->refused_peers->announce_at[hm_hash_id(node->config.seed + kind, id) % PLACES];
+    if (node->now < *announce_at) {
         return false;
     }
-    *tell_at = node->now + REFUSE_EVERY_MS;
+    *announce_at = node->now + REFUSE_EVERY_MS;
     return true;
 }
 

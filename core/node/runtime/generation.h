@@ -10,7 +10,7 @@
  * generations. */
 uint64_t hm_generation_mark(const struct hm_node *node);
 /* Switches to a generation that is durable, and updates the number in the frame headers. */
-void hm_generation_take(struct hm_node *node, uint64_t generation);
+void hm_generation_adopt(struct hm_node *node, uint64_t generation);
 /* Returns true if this node participates in its event log. A fenced node does not vote, lead or
  * commit, not even entries that it proposed earlier or could commit alone. If a node was fenced
  * before a restart, its logs are inactive from startup. */

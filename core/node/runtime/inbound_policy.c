@@ -63,8 +63,8 @@ static uint64_t find_named_cluster(const struct hm_message *message)
         return message->joined.cluster;
     case HM_MSG_generation:
         return message->generation.cluster;
-    case HM_MSG_trusted_ask:
-        return message->trusted_ask.cluster;
+    case HM_MSG_trusted_query:
+        return message->trusted_query.cluster;
     case HM_MSG_trusted_nodes:
         return message->trusted_nodes.cluster;
     case HM_MSG_keepalive:
@@ -147,9 +147,9 @@ static bool meets_forwarding_condition(const struct hm_node *node, const struct 
            hm_trust_is_control(node, &sender->key);
 }
 
-enum hm_inbound_verdict hm_inbound_check_sender(const struct hm_node *node,
-                                                const struct hm_sender *sender,
-                                                const struct hm_message *message)
+enum hm_inbound_decision hm_inbound_check_sender(const struct hm_node *node,
+                                                 const struct hm_sender *sender,
+                                                 const struct hm_message *message)
 {
     const struct hm_policy *policy = hm_policy_of(message->kind);
     const struct hm_id *id = &sender->peer.id;

@@ -34,13 +34,13 @@ enum hm_inbound_scope {
 enum hm_inbound_scope hm_inbound_check_scope(const struct hm_node *node, uint64_t header,
                                              const struct hm_message *message);
 
-enum hm_inbound_verdict {
+enum hm_inbound_decision {
     HM_INBOUND_ALLOWED,
     HM_INBOUND_NOT_MEMBER, /* denied, because the row requires a member */
     HM_INBOUND_DENIED,
 };
 /* Checks the sender's class, the subject and the conditions. The dispatcher checks HM_IF_VOTER,
  * HM_IF_COMMAND and HM_IF_REQUEST_TABLE, which depend on higher layers. */
-enum hm_inbound_verdict hm_inbound_check_sender(const struct hm_node *node,
-                                                const struct hm_sender *sender,
-                                                const struct hm_message *message);
+enum hm_inbound_decision hm_inbound_check_sender(const struct hm_node *node,
+                                                 const struct hm_sender *sender,
+                                                 const struct hm_message *message);

@@ -32,9 +32,9 @@
 #define WAITING_BYTES (16u << 20)
 /* Limits for large role requests that await a response, per requesting node and in total. The
  * node that handles or forwards such a request retains its body until the response. */
-#define LARGE_BYTES             (4u << 10)
-#define QUESTIONS_BYTES_MAX     (64u << 20)
-#define ALL_QUESTIONS_BYTES_MAX (256u << 20)
+#define LARGE_BYTES            (4u << 10)
+#define REQUESTS_BYTES_MAX     (64u << 20)
+#define ALL_REQUESTS_BYTES_MAX (256u << 20)
 
 /* A request that is held until its response is available. */
 struct held {
@@ -115,13 +115,13 @@ uint64_t hm_incoming_new_token(struct hm_node *node)
 
 /* Returns the counter index for an address. Like the hash of a key, this hash is keyed with a
  * secret. Otherwise a host could choose an address that exhausts the quota of another host. */
-static size_t place_of(const struct hm_node *node, const struct hm_addr *addr)
+static size_t find_index(const struct hm_node *node, const struct hm_addr *addr)
 {
     return hm_hash(node->config.secret, (struct hm_bytes){addr->ip, addr->family == 4 ? 4 : 16}) %
            ADDRESSES;
 }
 
-void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us)
+void hm_node_charge_time(struct hm_node *node, const struct hm_addr *from, uint64_t us)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
     if (node->now >= requests->second_ends) {
@@ -130,7 +130,7 @@ void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us)
     }
     if (!hm_addr_is_loopback(from)) {
         /* Loopback is exempt, because many nodes can share it on a busy machine. */
-        requests->took_us[place_of(node, from)] += (uint32_t)us;
+        requests->took_us[find_index(node, from)] += (uint32_t)us;
     }
 }
 
@@ -138,7 +138,7 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_origin *origin)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
-    size_t place = place_of(node, &sender->source);
+    size_t place = find_index(node, &sender->source);
     uint16_t *of_address = &requests->of_address[place];
 
     bool is_counted =
@@ -153,7 +153,7 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
                      requests->count >= REQUESTS_OF_HOSTS_MAX ||
                      (node->now < requests->second_ends && requests->took_us[place] > SHARE_US);
     bool floods =
-        node->acts.first < node->acts.count && node->acts.bytes.size > 2 * WAITING_BYTES &&
+        node->actions.first < node->actions.count && node->actions.bytes.size > 2 * WAITING_BYTES &&
         !hm_addr_is_none(&sender->source) &&
         (hm_sender_is_revoked(sender) || !hm_permissions_is_control(node, &origin->peer.id));
     if (requests->count >= REQUESTS_MAX || (is_counted && is_greedy) || floods) {
@@ -168,7 +168,7 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
     opened->of_address = is_counted ? of_address : NULL;
     opened->of_key = of_key;
     opened->token = hm_incoming_new_token(node);
-    opened->forget_at = node->now + (origin->asked == HM_MSG_join ? JOIN_MS : REQUEST_MS);
+    opened->forget_at = node->now + (origin->requested == HM_MSG_join ? JOIN_MS : REQUEST_MS);
     hm_index_add(&requests->by_token, opened->token, (uint32_t)requests->count - 1);
     return opened->token;
 }
@@ -181,26 +181,28 @@ const struct hm_origin *hm_incoming_origin(const struct hm_node *node, uint64_t 
     return at == HM_INDEX_END ? NULL : &requests->origins[at];
 }
 
-bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *request)
+bool hm_incoming_charge_body(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
-    struct hm_role_ask ask;
-    if (!hm_role_request_unwrap(request->message, &ask) || ask.body.size <= LARGE_BYTES) {
+    struct hm_role_call parameters;
+    if (!hm_role_request_unwrap(request->message, &parameters) ||
+        parameters.body.size <= LARGE_BYTES) {
         return true;
     }
     size_t of_one = 0, of_all = 0;
     bool is_own = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
     HM_EACH(requests->origins, requests->count, origin) {
-        const struct hm_id *asker =
-            hm_id_is_none(&origin->asker) ? &origin->peer.id : &origin->asker;
-        origin->body_bytes = origin->token == request->token ? ask.body.size : origin->body_bytes;
-        of_one += hm_id_equal(asker, &request->from) ? origin->body_bytes : 0;
+        const struct hm_id *requester =
+            hm_id_is_none(&origin->requester) ? &origin->peer.id : &origin->requester;
+        origin->body_bytes =
+            origin->token == request->token ? parameters.body.size : origin->body_bytes;
+        of_one += hm_id_equal(requester, &request->from) ? origin->body_bytes : 0;
         of_all += origin->body_bytes;
     }
     /* Reserve capacity for this node's local clients. */
-    if (is_own ? of_all <= ALL_QUESTIONS_BYTES_MAX
-               : of_one <= QUESTIONS_BYTES_MAX &&
-                     of_all <= ALL_QUESTIONS_BYTES_MAX - QUESTIONS_BYTES_MAX) {
+    if (is_own ? of_all <= ALL_REQUESTS_BYTES_MAX
+               : of_one <= REQUESTS_BYTES_MAX &&
+                     of_all <= ALL_REQUESTS_BYTES_MAX - REQUESTS_BYTES_MAX) {
         return true;
     }
     hm_incoming_answer_busy(node, request->token);
@@ -210,8 +212,8 @@ bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *reque
 bool hm_incoming_is_crowded(const struct hm_node *node, uint64_t token)
 {
     const struct hm_origin *origin = hm_incoming_origin(node, token);
-    return origin && !origin->local && node->acts.first < node->acts.count &&
-           node->acts.bytes.size > WAITING_BYTES;
+    return origin && !origin->local && node->actions.first < node->actions.count &&
+           node->actions.bytes.size > WAITING_BYTES;
 }
 
 static void forget_origin(struct hm_incoming_requests *requests, size_t at)
@@ -373,7 +375,7 @@ static void free_requests(struct hm_node *node)
     hm_index_fini(&node->incoming_requests->by_token);
 }
 
-const struct hm_subsystem hm_part_incoming_requests = {
+const struct hm_subsystem hm_subsystem_incoming_requests = {
     .size = sizeof(struct hm_incoming_requests),
     .tick = expire_requests,
     .deadline = held_deadline,

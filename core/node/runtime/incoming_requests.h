@@ -17,10 +17,10 @@ struct hm_origin {
     bool owner; /* a local request came from root or the node's own user */
     uint64_t connection;
     struct hm_peer peer;
-    struct hm_id asker; /* the node whose request `peer` forwards; none: `peer` itself */
-    bool is_doubted;    /* the requester's roles in this node's member list are unverified */
-    uint64_t call;      /* the requester's number for the request */
-    enum hm_message_kind asked;
+    struct hm_id requester; /* the node whose request `peer` forwards; none: `peer` itself */
+    bool is_doubted;        /* the requester's roles in this node's member list are unverified */
+    uint64_t call;          /* the requester's number for the request */
+    enum hm_message_kind requested;
     /* A module of this node sent the command. The response is wrapped in a message `answer`. */
     bool wraps;
     hm_ms forget_at;
@@ -39,7 +39,7 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_origin *origin);
 /* Charges the body of a newly opened request to the quota until the response is sent. Returns
  * false if the quota is exceeded; the request has then been answered with HM_BUSY. */
-HM_MUST_USE bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *request);
+HM_MUST_USE bool hm_incoming_charge_body(struct hm_node *node, const struct hm_request *request);
 /* Returns true if the request is from another node and the send queue is too full for a large
  * response, such as a list or a page. */
 bool hm_incoming_is_crowded(const struct hm_node *node, uint64_t token);

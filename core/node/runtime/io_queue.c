@@ -20,25 +20,25 @@
 #define PEER_LINES    100u
 #define PEER_LINES_MS 10000u
 
-void hm_io_queue_add(struct hm_node *node, const struct hm_io_action *act)
+void hm_io_queue_add(struct hm_node *node, const struct hm_io_action *action)
 {
-    if (node->acts.first == node->acts.count) {
-        node->acts.first = node->acts.count = 0;
-        hm_buf_reuse(&node->acts.bytes, KEEP_BYTES);
+    if (node->actions.first == node->actions.count) {
+        node->actions.first = node->actions.count = 0;
+        hm_buf_reuse(&node->actions.bytes, KEEP_BYTES);
     }
-    struct hm_queued_io_action *queued = &HM_APPEND(node->acts.items, node->acts.count);
-    *queued = (struct hm_queued_io_action){.act = *act, .offset = node->acts.bytes.size};
-    hm_buf_append(&node->acts.bytes, act->bytes.data, act->bytes.size);
+    struct hm_queued_io_action *queued = &HM_APPEND(node->actions.items, node->actions.count);
+    *queued = (struct hm_queued_io_action){.action = *action, .offset = node->actions.bytes.size};
+    hm_buf_append(&node->actions.bytes, action->bytes.data, action->bytes.size);
 }
 
 bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out)
 {
-    if (node->acts.first == node->acts.count) {
+    if (node->actions.first == node->actions.count) {
         return false;
     }
-    const struct hm_queued_io_action *queued = &node->acts.items[node->acts.first++];
-    *out = queued->act;
-    out->bytes.data = node->acts.bytes.data ? node->acts.bytes.data + queued->offset : NULL;
+    const struct hm_queued_io_action *queued = &node->actions.items[node->actions.first++];
+    *out = queued->action;
+    out->bytes.data = node->actions.bytes.data ? node->actions.bytes.data + queued->offset : NULL;
     return true;
 }
 
@@ -46,7 +46,7 @@ bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out)
  * window. Returns 0 if the line identifies no peer, or if the log level is debug. */
 static uint32_t count_of_peer(struct hm_node *node, const char *event, const char *line)
 {
-    struct hm_peer_lines *lines = &node->acts.lines;
+    struct hm_peer_lines *lines = &node->actions.lines;
     const char *from = strstr(line, " from=");
     from = from ? from : strstr(line, " by=");
     if (from == NULL || node->log_level == HM_LOG_DEBUG) {
@@ -83,8 +83,8 @@ void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *
     }
     /* Reasons and names come from other nodes. Replace control characters to prevent log
      * injection. */
-    for (char *letter = line; *letter; letter++) {
-        *letter = iscntrl((unsigned char)*letter) ? ' ' : *letter;
+    for (char *endorsement = line; *endorsement; endorsement++) {
+        *endorsement = iscntrl((unsigned char)*endorsement) ? ' ' : *endorsement;
     }
     hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_LOG,
                                                  .level = level,
@@ -117,11 +117,11 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
     enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
     /* Internal mail is trusted as coming from this node, so local delivery depends on the id,
      * not on the address: any sender can claim this node's address, and after an address change
-     * the log still has the old address. The exception is clone detection (moved_ask,
-     * moved_tell), which must reach a process with the same id at another address. */
+     * the log still has the old address. The exception is clone detection (moved_query,
+     * moved_reply), which must reach a process with the same id at another address. */
     bool is_here = hm_addr_equal(&known.addr, &node->config.addr);
     if (hm_id_equal(&known.id, &node->id) &&
-        (is_here || (kind != HM_MSG_moved_ask && kind != HM_MSG_moved_tell))) {
+        (is_here || (kind != HM_MSG_moved_query && kind != HM_MSG_moved_reply))) {
         hm_put_u32(&node->mail, (uint32_t)message.size);
         hm_buf_append(&node->mail, message.data, message.size);
         return;

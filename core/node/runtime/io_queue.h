@@ -6,7 +6,7 @@
 #include "core/node/node.h"
 
 struct hm_queued_io_action {
-    struct hm_io_action act;
+    struct hm_io_action action;
     size_t offset;
 };
 
@@ -31,7 +31,7 @@ struct hm_io_queue {
 void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *event,
                      const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Queues an act. Copies `act->bytes`, but not `act->ops`. */
-void hm_io_queue_add(struct hm_node *node, const struct hm_io_action *act);
+void hm_io_queue_add(struct hm_node *node, const struct hm_io_action *action);
 /* Pops the oldest act into `out`. Returns false if the queue is empty. */
 bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out);
 /* Sends a message over the transport that its policy allows. A message that is too large for a

@@ -107,10 +107,10 @@ bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from
                             struct hm_buf *why)
 {
     const struct hm_members *members = &node->view->members;
-    const struct hm_member *asker = hm_members_find(members, from);
+    const struct hm_member *requester = hm_members_find(members, from);
     size_t named = 0;
     if (hm_id_is_none(from) || hm_id_equal(from, &node->id) ||
-        (asker && may_command(node, asker, role))) {
+        (requester && may_command(node, requester, role))) {
         return true;
     }
     bool is_either = strcmp(role, "control") == 0 || strcmp(role, HM_ROLE_OF_ZONES) == 0;
@@ -132,10 +132,10 @@ bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from
 /* Returns true if the id belongs to a lite client. No node may join with such an id. */
 static bool is_lite(const struct hm_node *node, const struct hm_id *id)
 {
-    struct hm_host_place place;
+    struct hm_host_address place;
     struct hm_lite lite;
-    return hm_view_place(node->view, id, &place) && hm_view_lite(node->view, &place.name, &lite) &&
-           hm_id_equal(&lite.id, id);
+    return hm_view_host_address(node->view, id, &place) &&
+           hm_view_lite(node->view, &place.name, &lite) && hm_id_equal(&lite.id, id);
 }
 
 enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
@@ -182,8 +182,8 @@ static enum hm_status check_request(const struct hm_node *node, const struct hm_
     return HM_OK;
 }
 
-static enum hm_status deny(struct hm_node *node, const struct hm_id *from,
-                           enum hm_message_kind kind)
+static enum hm_status deny_request(struct hm_node *node, const struct hm_id *from,
+                                   enum hm_message_kind kind)
 {
     node->denied++;
     hm_io_queue_log(node, HM_LOG_WARN, "request denied", "kind=%s from=%s", hm_message_name(kind),
@@ -201,7 +201,7 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
         return is_own || hm_permissions_is_control(node, from) ? HM_NOT_LEADER : HM_BUSY;
     }
     if (!is_own && !hm_peers_is_control(node, from)) {
-        return deny(node, from, HM_MSG_submit);
+        return deny_request(node, from, HM_MSG_submit);
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_message request;
@@ -212,7 +212,7 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
     status = status == HM_OK && hm_reader_left(&in) ? HM_DENIED : status;
     status = status == HM_OK ? check_request(node, &submit->session, &request) : status;
     if (status == HM_DENIED) {
-        (void)deny(node, &submit->session, request.kind);
+        (void)deny_request(node, &submit->session, request.kind);
     }
     return status;
 }
@@ -225,21 +225,23 @@ enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *fro
     const struct hm_join *join = &message->join;
     bool allowed = join->hops ? hm_members_find(&node->view->members, from) != NULL
                               : hm_policy_is_subject(message, from);
-    return allowed && !is_lite(node, &join->member.id) ? HM_OK : deny(node, from, HM_MSG_join);
+    return allowed && !is_lite(node, &join->member.id) ? HM_OK
+                                                       : deny_request(node, from, HM_MSG_join);
 }
 
 /* A consumer that supplies the member list to another consumer could falsely claim to have the
  * same role. Therefore a request between peers is routed through a control node, which checks both
  * ends against its log. */
-enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sender *sender,
-                                       const struct hm_id *from, const struct hm_message *message)
+enum hm_status hm_permissions_role_request(struct hm_node *node, const struct hm_sender *sender,
+                                           const struct hm_id *from,
+                                           const struct hm_message *message)
 {
-    struct hm_role_ask ask;
+    struct hm_role_call ask;
     /* The control node that forwards a request may lag behind, for example because its disk is
      * full. */
     if (!hm_id_is_none(&sender->requester) && hm_id_equal(from, &sender->requester) &&
         !hm_permissions_find_member(node, from) && hm_authorization_is_revoked(node->view, from)) {
-        return deny(node, from, message->kind);
+        return deny_request(node, from, message->kind);
     }
     if (!hm_role_request_unwrap(message, &ask) || ask.source == HM_SOURCE_CLIENT) {
         return HM_OK;
@@ -247,17 +249,17 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sen
     /* A client must not pose as a module: this node would forward the request under its own
      * identity. */
     if (hm_id_is_none(from)) {
-        return deny(node, from, message->kind);
+        return deny_request(node, from, message->kind);
     }
     if (ask.source != HM_SOURCE_PEER) {
         return HM_OK;
     }
-    const struct hm_member *asker = hm_members_find(&node->view->members, from);
-    const struct hm_member *asked = hm_members_find(&node->view->members, &ask.node);
-    bool may = node->is_control ? asker && hm_member_has_role(asker, ask.role.text) && asked &&
-                                      hm_member_has_role(asked, ask.role.text)
+    const struct hm_member *requester = hm_members_find(&node->view->members, from);
+    const struct hm_member *requested = hm_members_find(&node->view->members, &ask.node);
+    bool may = node->is_control ? requester && hm_member_has_role(requester, ask.role.text) &&
+                                      requested && hm_member_has_role(requested, ask.role.text)
                                 : hm_trust_is_control(node, &sender->key);
-    return may ? HM_OK : deny(node, from, message->kind);
+    return may ? HM_OK : deny_request(node, from, message->kind);
 }
 
 /* ---- sender identity ---- */
@@ -266,10 +268,11 @@ bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_i
                                    uint8_t *had)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit = {0};
+    struct hm_authorization authorization = {0};
     bool is_revoked = (node->is_control || !hm_trust_is_control(node, key)) &&
-                      hm_authorization_of_key(node->view, key, &arena, &permit) && permit.revoked;
-    *had = hm_authorization_roles_had(&permit);
+                      hm_authorization_of_key(node->view, key, &arena, &authorization) &&
+                      authorization.revoked;
+    *had = hm_authorization_roles_had(&authorization);
     return is_revoked;
 }
 
@@ -308,27 +311,28 @@ static bool has_left_as_control(const struct hm_node *node, const struct hm_id *
 }
 
 bool hm_permissions_keeps_vote(const struct hm_node *node, const struct hm_id *id,
-                               const struct hm_permit *permit)
+                               const struct hm_authorization *authorization)
 {
-    return node->control.state && !permit->revoked &&
-           (hm_roles_have(permit->roles, permit->roles_count, "control") ||
-            (permit->had & HM_HAD_CONTROL && has_left_as_control(node, id, permit->away_ms)));
+    return node->control.state && !authorization->revoked &&
+           (hm_roles_have(authorization->roles, authorization->roles_count, "control") ||
+            (authorization->had & HM_HAD_CONTROL &&
+             has_left_as_control(node, id, authorization->away_ms)));
 }
 
 static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft,
                           const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
+    struct hm_authorization authorization;
     if (!hm_raft_voter(raft, id)) {
         return false;
     }
     struct hm_id key = hm_key_id_in(id);
-    if (!hm_authorization_of_key(node->view, &key, &arena, &permit) ||
-        !(permit.had & HM_HAD_CONTROL)) {
+    if (!hm_authorization_of_key(node->view, &key, &arena, &authorization) ||
+        !(authorization.had & HM_HAD_CONTROL)) {
         return true;
     }
-    return hm_permissions_keeps_vote(node, id, &permit);
+    return hm_permissions_keeps_vote(node, id, &authorization);
 }
 
 bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id)

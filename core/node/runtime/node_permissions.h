@@ -31,10 +31,10 @@ HM_MUST_USE enum hm_status hm_permissions_join(struct hm_node *node, const struc
 /* Authorizes a role request on every node that it passes. Returns HM_DENIED if the requester is
  * revoked, if a client poses as a module, or if no control node vouches for a request between
  * peers. The receiving node then applies the module's request table (core/node/request_table.h). */
-HM_MUST_USE enum hm_status hm_permissions_role_ask(struct hm_node *node,
-                                                   const struct hm_sender *sender,
-                                                   const struct hm_id *from,
-                                                   const struct hm_message *message);
+HM_MUST_USE enum hm_status hm_permissions_role_request(struct hm_node *node,
+                                                       const struct hm_sender *sender,
+                                                       const struct hm_id *from,
+                                                       const struct hm_message *message);
 
 /* Returns HM_SENDER_HOST, HM_SENDER_READER or HM_SENDER_CONTROL. */
 enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
@@ -49,7 +49,7 @@ HM_MUST_USE bool hm_permissions_is_revoked_key(const struct hm_node *node, const
  * afterwards. A node that has come back without the role remains a voter until it is replaced,
  * but its messages are ignored and it receives no entries. */
 HM_MUST_USE bool hm_permissions_keeps_vote(const struct hm_node *node, const struct hm_id *id,
-                                           const struct hm_permit *permit);
+                                           const struct hm_authorization *authorization);
 /* Returns true if the node is a control node or another member that replicates the records (feed
  * `state`). Only such nodes may change data that belongs to other nodes. */
 HM_MUST_USE bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id);

@@ -60,7 +60,7 @@ struct hm_node {
     /* Identity and phase. */
     struct hm_id id;
     uint64_t boot;
-    bool boot_is_kept; /* `boot` is on disk, or no later start can reuse the number */
+    bool boot_is_durable; /* `boot` is on disk, or no later start can reuse the number */
     /* The previous boot number, as read from disk; 0: this is the first start. */
     uint64_t boot_before;
     uint64_t incarnation;
@@ -112,7 +112,7 @@ struct hm_node {
     hm_ms strict_until;
     /* When to repeat the reports about failed members; HM_NEVER: there are none. */
     hm_ms report_at;
-    bool ready_told;
+    bool ready_reported;
     /* When readiness is reported even if roles do not serve; 0: not waiting yet. */
     hm_ms settled_by;
     hm_ms serves_look_at;    /* when to check again whether the roles serve the current state */
@@ -124,12 +124,12 @@ struct hm_node {
     struct hm_feed feeds[HM_FEED_COUNT];
     struct hm_reconcile reconcile; /* used by consumers */
     struct hm_pusher pusher;
-    struct hm_lite_leases keeper;
+    struct hm_lite_leases lite_leases;
 
     /* Messages, requests and acts. */
     struct hm_arena arena; /* memory for the message that is being handled */
     bool fed;              /* there was input since the last pump */
-    struct hm_io_queue acts;
+    struct hm_io_queue actions;
     struct hm_buf mail; /* messages to this node itself: length (u32), message */
     struct hm_calls calls;
     uint64_t dropped; /* count of malformed or unusable messages */
@@ -141,7 +141,7 @@ struct hm_node {
     struct hm_disk_file *kept; /* the modules' files, as read at startup; owned */
     size_t kept_count;
 
-    struct hm_part_sets parts;
+    struct hm_subsystem_sets subsystems;
     /* The state of each part, node->NAME, which is opaque to the other parts. */
 #define HM_SUBSYSTEM(name) struct hm_##name *name;
 #define HM_ENGINE(name)
@@ -159,8 +159,8 @@ static inline bool hm_node_is_refused(const struct hm_node *node)
 
 /* Marks a part as busy or idle. An idle part is not ticked, pumped or queried for its deadline.
  * All parts are initially busy. */
-static inline void hm_node_set_busy(struct hm_node *node, enum hm_part_row row, bool busy)
+static inline void hm_node_set_busy(struct hm_node *node, enum hm_subsystem_row row, bool busy)
 {
     uint64_t bit = UINT64_C(1) << row;
-    node->parts.busy = busy ? node->parts.busy | bit : node->parts.busy & ~bit;
+    node->subsystems.busy = busy ? node->subsystems.busy | bit : node->subsystems.busy & ~bit;
 }

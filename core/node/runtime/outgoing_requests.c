@@ -51,13 +51,13 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
 
 /* A plain host knows only the keys of the nodes in its trusted list. It contacts those nodes
  * directly, and all other nodes through a control node. */
-static bool may_ask_directly(const struct hm_node *node, const struct hm_id *id)
+static bool may_send_directly(const struct hm_node *node, const struct hm_id *id)
 {
     return node->carries_state || hm_trust_find_id(node, id);
 }
 
-static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t attempt,
-                 struct hm_peer *out)
+static bool pick_target(struct hm_node *node, const struct hm_whom *whom, uint32_t attempt,
+                        struct hm_peer *out)
 {
     if (!hm_addr_is_none(&whom->cluster)) {
         *out = (struct hm_peer){.addr = whom->cluster};
@@ -71,11 +71,11 @@ static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t atte
             *out = (struct hm_peer){node->id, node->config.addr};
             return true;
         }
-        if (hm_peers_find(node, &whom->node, out) && may_ask_directly(node, &out->id)) {
+        if (hm_peers_find(node, &whom->node, out) && may_send_directly(node, &out->id)) {
             return true;
         }
     } else if (whom->role.size && hm_peers_pick_with_role(node, whom->role.text, attempt, out) &&
-               may_ask_directly(node, &out->id)) {
+               may_send_directly(node, &out->id)) {
         return true;
     }
     return !whom->is_direct && hm_outgoing_pick_control(node, NULL, attempt, out);
@@ -116,7 +116,7 @@ static bool number_submit(struct hm_node *node, struct hm_call *call)
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, before);
     struct hm_message message;
-    if (!node->boot_is_kept || is_window_full(node)) {
+    if (!node->boot_is_durable || is_window_full(node)) {
         requests->holds = true;
         return false;
     }
@@ -151,11 +151,11 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     }
     bool own = is_submit(node, call) && node->control.raft;
     if (!hm_addr_is_none(&hm_call_whom(call)->cluster)) {
-        hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_ASK,
+        hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_CLUSTER_REQUEST,
                                                      .addr = hm_call_whom(call)->cluster,
                                                      .number = call->id,
                                                      .bytes = hm_buf_view(&call->message)});
-    } else if (own || pick(node, hm_call_whom(call), call->attempt, &to)) {
+    } else if (own || pick_target(node, hm_call_whom(call), call->attempt, &to)) {
         hm_io_queue_send_bytes(node, &to, hm_buf_view(&call->message));
     }
     call->peer = to;
@@ -165,7 +165,7 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     hm_calls_try_at(&node->calls, call, is_submit(node, call) ? node->now + wait : HM_NEVER);
 }
 
-static void hasten(struct hm_node *node, struct hm_call *call, hm_ms wait)
+static void retry_sooner(struct hm_node *node, struct hm_call *call, hm_ms wait)
 {
     if (call->attempt < HASTY_TRIES) {
         hm_calls_try_sooner(&node->calls, call, node->now + wait);
@@ -177,7 +177,7 @@ void hm_outgoing_stream_lost(struct hm_node *node, const struct hm_addr *addr)
     for (size_t i = 0; i < node->calls.count; i++) {
         struct hm_call *call = hm_calls_at(&node->calls, i);
         if (call->message.size && (!addr || hm_addr_equal(&call->peer.addr, addr))) {
-            hasten(node, call, (hm_ms)REFUSED_MS * call->attempt);
+            retry_sooner(node, call, (hm_ms)REFUSED_MS * call->attempt);
         }
     }
 }
@@ -282,29 +282,29 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *send
     }
     *refused += answer->status == HM_BUSY;
     if (hm_call_is_untaken(answer->status)) {
-        hasten(node, call, HM_RETRY_STEP_MS);
+        retry_sooner(node, call, HM_RETRY_STEP_MS);
         if (hooks->untaken) {
             hooks->untaken(node, call);
         }
         return;
     }
-    struct hm_submitted told = *answer;
-    if (told.status == HM_SESSION_EXPIRED) { /* commands and modules are unaware of sessions */
-        told.reason = hm_bytes_of_text(
+    struct hm_submitted reported = *answer;
+    if (reported.status == HM_SESSION_EXPIRED) { /* commands and modules are unaware of sessions */
+        reported.reason = hm_bytes_of_text(
             "the change may or may not have been applied: this node was removed from the cluster, "
             "or sent too many newer requests, before the result arrived. Check whether the change "
             "took effect, and try again if it did not");
     }
     hm_calls_take(&node->calls, call);
     send_held(node);
-    hooks->submitted(node, call, &told);
+    hooks->submitted(node, call, &reported);
     hm_call_free(call);
 }
 
 /* ---- forwarded commands ---- */
 
-static struct hm_call *add_question(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                                    hm_ms deadline, const struct hm_whom *whom)
+static struct hm_call *add_request(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                                   hm_ms deadline, const struct hm_whom *whom)
 {
     struct hm_call *call = hm_calls_add(&node->calls, kind, user, deadline);
     ((struct hm_node_call *)call)->whom = *whom;
@@ -315,19 +315,19 @@ static struct hm_call *add_question(struct hm_node *node, enum hm_call_kind kind
 static uint64_t open_call(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
                           hm_ms deadline, const struct hm_whom *whom, struct hm_message *question)
 {
-    struct hm_call *call = add_question(node, kind, user, deadline, whom);
+    struct hm_call *call = add_request(node, kind, user, deadline, whom);
     *hm_incoming_call_of(question) = call->id;
     hm_message_encode(&call->message, question);
-    if (!hm_id_is_none(&whom->asker)) {
-        hm_message_encode(&call->message, &HM_MSG(asked_by, .asker = whom->asker));
+    if (!hm_id_is_none(&whom->requester)) {
+        hm_message_encode(&call->message, &HM_MSG(call_origin, .requester = whom->requester));
     }
     uint64_t id = call->id;
     send_call(node, call);
     return id;
 }
 
-uint64_t hm_outgoing_ask(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                         hm_ms deadline, struct hm_message *question)
+uint64_t hm_outgoing_query(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                           hm_ms deadline, struct hm_message *question)
 {
     return open_call(node, kind, user, deadline, &(struct hm_whom){0}, question);
 }
@@ -352,14 +352,14 @@ enum hm_status hm_outgoing_why_nobody(const struct hm_node *node, struct hm_buf 
     return HM_UNREACHABLE;
 }
 
-uint64_t hm_outgoing_ask_whom(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                              const struct hm_whom *whom, struct hm_message *question)
+uint64_t hm_outgoing_query_whom(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                                const struct hm_whom *whom, struct hm_message *question)
 {
     struct hm_peer peer;
-    if (pick(node, whom, 1, &peer)) {
+    if (pick_target(node, whom, 1, &peer)) {
         return open_call(node, kind, user, node->now + wait_of(whom), whom, question);
     }
-    return add_question(node, kind, user, node->now, whom)->id;
+    return add_request(node, kind, user, node->now, whom)->id;
 }
 
 void hm_outgoing_forward(struct hm_node *node, uint64_t token, const struct hm_message *command)
@@ -371,7 +371,7 @@ void hm_outgoing_forward_to_whom(struct hm_node *node, uint64_t token, const str
                                  const struct hm_message *command)
 {
     struct hm_peer peer;
-    if (!pick(node, whom, 1, &peer)) {
+    if (!pick_target(node, whom, 1, &peer)) {
         HM_LOCAL(hm_buf, reason);
         enum hm_status status = hm_outgoing_why_nobody(node, &reason);
         hm_incoming_answer_status(node, token, status, "%s", hm_buf_text(&reason));
@@ -402,7 +402,7 @@ void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
     const struct hm_origin *origin = hm_incoming_origin(node, token);
     hm_calls_remove(&node->calls, call->id);
     struct hm_message answer = *message;
-    if (origin && origin->asked == HM_MSG_role_ask && answer.kind == HM_MSG_answer) {
+    if (origin && origin->requested == HM_MSG_role_call && answer.kind == HM_MSG_answer) {
         answer.answer = hm_role_answer_bounded(answer.answer);
     }
     hm_incoming_answer(node, token, &answer);
@@ -448,18 +448,18 @@ static void free_calls(struct hm_node *node)
     hm_calls_fini(&node->calls);
 }
 
-static void ask_elsewhere(struct hm_node *node, const struct hm_addr *addr,
-                          const struct hm_member *)
+static void retry_elsewhere(struct hm_node *node, const struct hm_addr *addr,
+                            const struct hm_member *)
 {
     hm_outgoing_stream_lost(node, addr);
 }
 
-const struct hm_subsystem hm_part_outgoing_requests = {
+const struct hm_subsystem hm_subsystem_outgoing_requests = {
     .size = sizeof(struct hm_outgoing_requests),
     .start = start_calls,
     .tick = tick_calls,
     .deadline = calls_deadline,
-    .stream_down = ask_elsewhere,
-    .refused = ask_elsewhere,
+    .stream_down = retry_elsewhere,
+    .refused = retry_elsewhere,
     .fini = free_calls,
 };

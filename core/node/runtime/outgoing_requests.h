@@ -37,8 +37,8 @@ void hm_outgoing_stream_lost(struct hm_node *node, const struct hm_addr *addr);
 void hm_outgoing_stream_moves(struct hm_node *node, const struct hm_addr *addr);
 /* Sends a request to a control node, and to another control node if the stream breaks. Sets the
  * `call` field of `question`, and returns its value. */
-uint64_t hm_outgoing_ask(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                         hm_ms deadline, struct hm_message *question);
+uint64_t hm_outgoing_query(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                           hm_ms deadline, struct hm_message *question);
 /* Forwards a command to a control node, and relays the response to `token`. */
 void hm_outgoing_forward(struct hm_node *node, uint64_t token, const struct hm_message *command);
 /* Forwards a command to a node that matches `whom`. If no such node is known here, forwards the
@@ -47,8 +47,8 @@ void hm_outgoing_forward_to_whom(struct hm_node *node, uint64_t token, const str
                                  const struct hm_message *command);
 /* Like hm_outgoing_forward_to_whom(), but for a request of this node itself. Returns the call
  * id. If no destination is available, the call has no message and expires immediately. */
-uint64_t hm_outgoing_ask_whom(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
-                              const struct hm_whom *whom, struct hm_message *question);
+uint64_t hm_outgoing_query_whom(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
+                                const struct hm_whom *whom, struct hm_message *question);
 /* Picks a control node for a request, preferably one with `role`, which may be NULL. The result
  * is always a trusted control node, because a host's member list can contain forged control
  * nodes. Returns false if no control node is known. */

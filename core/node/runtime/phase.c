@@ -13,11 +13,11 @@ static const struct {
     unsigned next; /* bit set of the phases that may follow */
 } phases[HM_PHASE_COUNT] = {
     [HM_PHASE_NEW] = {"new", TO(IDENTIFYING)},
-    [HM_PHASE_IDENTIFYING] = {"identifying", TO(JOINING) | TO(FOUNDING) | TO(ADOPTING) |
+    [HM_PHASE_IDENTIFYING] = {"identifying", TO(JOINING) | TO(BOOTSTRAPPING) | TO(ADOPTING) |
                                                  TO(MEMBER) | TO(FENCED) | TO_END},
     [HM_PHASE_JOINING] = {"joining",
-                          TO(FOUNDING) | TO(ADOPTING) | TO(MEMBER) | TO(FENCED) | TO_END},
-    [HM_PHASE_FOUNDING] = {"bootstrapping", TO(ADOPTING) | TO_END},
+                          TO(BOOTSTRAPPING) | TO(ADOPTING) | TO(MEMBER) | TO(FENCED) | TO_END},
+    [HM_PHASE_BOOTSTRAPPING] = {"bootstrapping", TO(ADOPTING) | TO_END},
     [HM_PHASE_ADOPTING] = {"adopting", TO(JOINING) | TO(MEMBER) | TO(FENCED) | TO_END},
     [HM_PHASE_MEMBER] = {"member", TO(JOINING) | TO(ADOPTING) | TO(FENCED) | TO(LEAVING) | TO_END},
     /* To ADOPTING when this node itself is recovered. */

@@ -17,10 +17,10 @@
 
 enum hm_node_phase {
     HM_PHASE_NEW,
-    HM_PHASE_IDENTIFYING, /* persisting its identity, before it joins or resumes */
-    HM_PHASE_JOINING,     /* sending join requests, to be admitted or to get a digest */
-    HM_PHASE_FOUNDING,    /* bootstrapping: committing the cluster's first events */
-    HM_PHASE_ADOPTING,    /* the join was accepted; persisting the cluster id */
+    HM_PHASE_IDENTIFYING,   /* persisting its identity, before it joins or resumes */
+    HM_PHASE_JOINING,       /* sending join requests, to be admitted or to get a digest */
+    HM_PHASE_BOOTSTRAPPING, /* bootstrapping: committing the cluster's first events */
+    HM_PHASE_ADOPTING,      /* the join was accepted; persisting the cluster id */
     HM_PHASE_MEMBER,
     HM_PHASE_FENCED,   /* a control node that found another generation; serves nothing */
     HM_PHASE_LEAVING,  /* has requested its removal from the cluster */

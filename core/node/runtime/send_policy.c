@@ -58,7 +58,7 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
                                    const struct hm_id *key, uint8_t *had)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
+    struct hm_authorization authorization;
     struct hm_id owner = hm_key_id_in(id);
     bool is_owner = !hm_id_is_none(key) && hm_id_equal(&owner, key);
     if (!node->carries_state) {
@@ -75,10 +75,10 @@ static enum hm_policy_rank rank_of(const struct hm_node *node, const struct hm_i
         return HM_TO_REVOKED;
     }
     *had = 0;
-    bool has_permit = hm_authorization_of_key(node->view, &owner, &arena, &permit);
+    bool has_authorization = hm_authorization_of_key(node->view, &owner, &arena, &authorization);
     bool is_control = hm_permissions_is_control(node, id) ||
-                      (has_permit && hm_permissions_keeps_vote(node, id, &permit));
-    if (!is_member && !is_control && !has_permit && !hm_trust_find_id(node, id)) {
+                      (has_authorization && hm_permissions_keeps_vote(node, id, &authorization));
+    if (!is_member && !is_control && !has_authorization && !hm_trust_find_id(node, id)) {
         return HM_TO_UNKNOWN;
     }
     return !is_owner ? HM_TO_IMPOSTOR : is_control ? HM_TO_READER : HM_TO_AUTHORIZED;

@@ -29,8 +29,8 @@ struct hm_sender {
     struct hm_addr source; /* source address of the frame, without a port; none: this machine */
 
     /* Attachments of the current message. */
-    const struct hm_letter *letter; /* of a join or a keepalive; NULL: none */
-    struct hm_id requester; /* the node whose role_ask a control node forwards; none: the sender */
+    const struct hm_endorsement *endorsement; /* of a join or a keepalive; NULL: none */
+    struct hm_id requester; /* the node whose role_call a control node forwards; none: the sender */
 };
 
 static inline bool hm_sender_is_revoked(const struct hm_sender *sender)

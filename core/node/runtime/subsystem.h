@@ -8,7 +8,7 @@
 #define HM_IN_CLUSTER (HM_IN(MEMBER) | HM_IN(LEAVING))
 
 /* The condition, in addition to the phase, under which a part is ticked. */
-enum hm_part_needs {
+enum hm_subsystem_needs {
     HM_NEEDS_NOTHING,
     HM_NEEDS_LOG,  /* this node participates in the event log, and is not fenced */
     HM_NEEDS_LEAD, /* as HM_NEEDS_LOG, and this node is the leader */
@@ -16,7 +16,7 @@ enum hm_part_needs {
 };
 
 /* Defines HM_ROW_NAME for each row. */
-enum hm_part_row {
+enum hm_subsystem_row {
 #define HM_SUBSYSTEM(name) HM_ROW_##name,
 #define HM_ENGINE(name)    HM_ROW_##name,
 #include "core/node/runtime/subsystems.def"
@@ -26,7 +26,7 @@ enum hm_part_row {
 };
 
 /* Bit sets of parts, indexed by HM_ROW_NAME, so that absent hooks cost no time. */
-struct hm_part_sets {
+struct hm_subsystem_sets {
     uint64_t tick; /* parts that have this hook */
     uint64_t deadline;
     uint64_t pump;
@@ -49,7 +49,7 @@ struct hm_subsystem {
     /* The phases in which the part is ticked and queried for its deadline; 0: all phases except
      * NEW and STOPPED. */
     unsigned phases;
-    enum hm_part_needs needs;
+    enum hm_subsystem_needs needs;
     void (*tick)(struct hm_node *node);
     hm_ms (*deadline)(const struct hm_node *node); /* when a tick is next useful */
     /* Called after each input, repeatedly until no part has produced work for another part. */
@@ -65,9 +65,9 @@ struct hm_subsystem {
     void (*fini)(struct hm_node *node); /* also called for a node that never started */
 };
 
-/* Declares hm_part_NAME for each row. */
-#define HM_SUBSYSTEM(name) extern const struct hm_subsystem hm_part_##name;
-#define HM_ENGINE(name)    extern const struct hm_subsystem hm_part_##name;
+/* Declares hm_subsystem_NAME for each row. */
+#define HM_SUBSYSTEM(name) extern const struct hm_subsystem hm_subsystem_##name;
+#define HM_ENGINE(name)    extern const struct hm_subsystem hm_subsystem_##name;
 #include "core/node/runtime/subsystems.def"
 #undef HM_SUBSYSTEM
 #undef HM_ENGINE

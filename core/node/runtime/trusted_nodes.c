@@ -42,7 +42,7 @@ static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
         hm_node_key_init(&node->trust->key, seed.bytes);
         hm_key_format(&seed, text);
         if (!file) {
-            hm_data_keep_file(node, HM_NODE_KEY_FILE, hm_bytes_of_text(text));
+            hm_data_save_file(node, HM_NODE_KEY_FILE, hm_bytes_of_text(text));
         }
     }
     hm_wipe(text, sizeof text);
@@ -95,13 +95,13 @@ static void recall_root_key(struct hm_node *node, const struct hm_disk_file *fil
     }
 }
 
-enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *files, size_t count,
-                               struct hm_buf *error)
+enum hm_status hm_trust_load(struct hm_node *node, const struct hm_disk_file *files, size_t count,
+                             struct hm_buf *error)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_trust *trust = node->trust;
     struct hm_message message;
-    const struct hm_disk_file *letter = find_file(files, count, HM_NODE_ENDORSEMENT_FILE);
+    const struct hm_disk_file *endorsement = find_file(files, count, HM_NODE_ENDORSEMENT_FILE);
     const struct hm_disk_file *list = find_file(files, count, HM_NODE_TRUSTED_FILE);
     bool replaces_key = needs_new_key(node, find_file(files, count, HM_NODE_IDENTITY_FILE));
     if (!recall_key(node, replaces_key ? NULL : find_file(files, count, HM_NODE_KEY_FILE))) {
@@ -115,12 +115,13 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
     }
     recall_root_key(node, find_file(files, count, HM_NODE_ROOT_KEY_FILE));
     if (node->config.root_key) {
-        hm_endorsement_put_root(node->config.root_key, &trust->key, &trust->letter);
+        hm_endorsement_put_root(node->config.root_key, &trust->key, &trust->endorsement);
     } else if (node->config.token) {
-        hm_endorsement_put_token(node->config.token, &trust->key, &trust->letter);
-    } else if (letter && hm_message_decode_only(letter->content, HM_MSG_signed_letter, &arena,
-                                                &message) == HM_OK) {
-        hm_buf_set(&trust->letter, letter->content);
+        hm_endorsement_put_token(node->config.token, &trust->key, &trust->endorsement);
+    } else if (endorsement &&
+               hm_message_decode_only(endorsement->content, HM_MSG_signed_endorsement, &arena,
+                                      &message) == HM_OK) {
+        hm_buf_set(&trust->endorsement, endorsement->content);
     }
     trust->is_outdated = true;
     return HM_OK;
@@ -131,7 +132,7 @@ bool hm_trust_has_lost_key(struct hm_node *node)
     struct hm_trust *trust = node->trust;
     if (trust->cluster != node->cluster) {
         trust->count = 0;
-        trust->date = (struct hm_place){0};
+        trust->date = (struct hm_feed_position){0};
         node->provenance.trusted = HM_STATE_FROM_NOWHERE;
     }
     return !hm_id_fits(&node->id, &trust->key.id);
@@ -151,7 +152,7 @@ static void save_list(struct hm_node *node)
     struct hm_message message = build_list(node);
     message.trusted_nodes.root = (struct hm_bytes){node->config.roots.keys[0], HM_PUBLIC_KEY_BYTES};
     hm_data_put_checked(&bytes, &message);
-    hm_data_keep_file(node, HM_NODE_TRUSTED_FILE, hm_buf_view(&bytes));
+    hm_data_save_file(node, HM_NODE_TRUSTED_FILE, hm_buf_view(&bytes));
 }
 
 /* ---- control certificates ---- */
@@ -193,7 +194,7 @@ static bool is_newer(const struct hm_trust *trust, const struct hm_trusted_nodes
            (list->cluster != trust->cluster || hm_feed_is_ahead(list->date, trust->date));
 }
 
-void hm_trust_take(struct hm_node *node, const struct hm_trusted_nodes *list)
+void hm_trust_accept_list(struct hm_node *node, const struct hm_trusted_nodes *list)
 {
     if (list->nodes_count && is_newer(node->trust, list)) {
         set_list(node->trust, list);
@@ -227,13 +228,13 @@ void hm_trust_renew(struct hm_node *node)
     add_control_nodes(node, &list);
     struct hm_range keys = hm_authorization_range(view, "node");
     for (size_t i = keys.first; i < keys.end && list.nodes_count < CONTROLS_MAX; i++) {
-        struct hm_permit permit = {0};
-        (void)hm_authorization_read(view->records.items[i], &arena, &permit);
-        struct hm_id key = permit.key.id;
-        if (hm_authorization_allows(&permit, "control") &&
+        struct hm_authorization authorization = {0};
+        (void)hm_authorization_read(view->records.items[i], &arena, &authorization);
+        struct hm_id key = authorization.key.id;
+        if (hm_authorization_allows(&authorization, "control") &&
             !HM_FIND(nodes, list.nodes_count, one, hm_id_equal(&one->key, &key))) {
             nodes[list.nodes_count++] =
-                (struct hm_node_with_key){.key = key, .addr = permit.addr, .control = true};
+                (struct hm_node_with_key){.key = key, .addr = authorization.addr, .control = true};
         }
         hm_arena_clear(&arena);
     }
@@ -246,7 +247,7 @@ void hm_trust_renew(struct hm_node *node)
                 (struct hm_node_with_key){one->id, hm_key_id_in(&one->id), one->addr};
         }
     }
-    hm_trust_take(node, &list);
+    hm_trust_accept_list(node, &list);
     node->provenance.trusted = HM_STATE_FROM_DISK;
     trust->is_outdated = false;
     trust->look_at = node->now;
@@ -297,10 +298,10 @@ bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
     return count > 0;
 }
 
-void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger)
+void hm_trust_request_list(struct hm_node *node, const struct hm_peer *unknown_peer)
 {
-    if (hm_generation_may_notify(node, &stranger->id, HM_MSG_trusted_ask)) {
-        hm_io_queue_send(node, stranger, &HM_MSG(trusted_ask, .cluster = node->cluster));
+    if (hm_generation_may_notify(node, &unknown_peer->id, HM_MSG_trusted_query)) {
+        hm_io_queue_send(node, unknown_peer, &HM_MSG(trusted_query, .cluster = node->cluster));
     }
 }
 
@@ -337,7 +338,7 @@ void hm_trust_wipe_root_key(struct hm_node *node)
 
 struct hm_bytes hm_trust_endorsement(const struct hm_node *node)
 {
-    return hm_buf_view(&node->trust->letter);
+    return hm_buf_view(&node->trust->endorsement);
 }
 
 bool hm_trust_has_list(const struct hm_node *node)

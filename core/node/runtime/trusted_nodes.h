@@ -14,15 +14,15 @@
 /* Loads the node key, the letter, the root key and the trusted list at startup. Generates the
  * node key if its file is missing. Returns HM_DAMAGED and appends a message to `error` if the
  * key file is corrupt. */
-HM_MUST_USE enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *files,
-                                           size_t count, struct hm_buf *error);
+HM_MUST_USE enum hm_status hm_trust_load(struct hm_node *node, const struct hm_disk_file *files,
+                                         size_t count, struct hm_buf *error);
 /* Returns true if the node's id was derived from a different key. Call this after the node's
  * cluster is known: it also discards a trusted list that belongs to another cluster. */
 bool hm_trust_has_lost_key(struct hm_node *node);
 /* Replaces the trusted list if `list` is newer or belongs to another cluster. The caller must
  * have checked that `list` comes from a control node, and that this node is not in a different
  * cluster. */
-void hm_trust_take(struct hm_node *node, const struct hm_trusted_nodes *list);
+void hm_trust_accept_list(struct hm_node *node, const struct hm_trusted_nodes *list);
 /* On a control node, rebuilds the trusted list from the log if the list is outdated. */
 void hm_trust_renew(struct hm_node *node);
 /* On a control node, sends the trusted list with this node's control certificate. `call`
@@ -55,7 +55,7 @@ bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out);
 
 /* Requests the list and the certificate from a node that acts as a control node, but is not in the
  * list. */
-void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger);
+void hm_trust_request_list(struct hm_node *node, const struct hm_peer *unknown_peer);
 /* Returns a random number that an attacker cannot predict from other random numbers that this
  * node has sent. */
 uint64_t hm_trust_secret_number(struct hm_node *node);

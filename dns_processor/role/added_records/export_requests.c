@@ -42,9 +42,9 @@ static void put_page(const struct hm_dns_image *image, struct hm_bytes after, st
 }
 
 /* Replies with a page of the zone. Returns false while the zone is still being built. */
-static bool tell_zone(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
+static bool reply_with_zone(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until)
 {
-    struct hm_reader in = hm_reader_of(question->body);
+    struct hm_reader in = hm_reader_of(request->body);
     struct hm_dns_name apex = hm_dns_get_name(&in);
     struct hm_dns_name after = hm_dns_get_name(&in);
     HM_LOCAL(hm_buf, body);
@@ -68,20 +68,20 @@ static bool tell_zone(struct hm_dns *dns, const struct hm_role_request *question
         hm_dns_image_release(image);
     }
     reply.body = hm_buf_view(&body);
-    hm_module_reply(dns->ctx, question->token, &reply);
+    hm_module_reply(dns->ctx, request->token, &reply);
     return true;
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    if (!dns->complete || question->number != HM_DNS_ASK_EXPORT) {
+    if (!dns->complete || request->number != HM_DNS_REQUEST_EXPORT) {
         return false;
     }
-    hm_dns_reply_when_able(dns, question,
-                           hm_module_now(dns->ctx) + HM_MODULE_REQUEST_TIMEOUT_MS_MAX, tell_zone);
+    hm_dns_reply_when_able(dns, request, hm_module_now(dns->ctx) + HM_MODULE_REQUEST_TIMEOUT_MS_MAX,
+                           reply_with_zone);
     return true;
 }
 
-const struct hm_dns_subsystem hm_dns_part_export_requests = {
-    .asked = take_question,
+const struct hm_dns_subsystem hm_dns_subsystem_export_requests = {
+    .requested = handle_request,
 };

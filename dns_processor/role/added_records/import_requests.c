@@ -12,7 +12,7 @@ struct plan {
     struct hm_dns *dns;
     const struct hm_records *records;
     struct hm_arena arena;
-    struct hm_dns_import_ask ask;
+    struct hm_dns_import_request ask;
     const char *zone;
     struct hm_dns_name zone_name;
     struct hm_module_write write;
@@ -20,9 +20,9 @@ struct plan {
     struct hm_buf why;    /* reason for rejecting the import */
 };
 
-/* Returns true if the records are valid for their type and sorted as by hm_dns_own_add, so that
+/* Returns true if the records are valid for their type and sorted as by hm_dns_static_add, so that
  * equal record sets have equal encodings. */
-static bool are_well_formed(const struct hm_dns_own *own)
+static bool are_well_formed(const struct hm_dns_static *own)
 {
     HM_EACH(own->sets, own->count, set) {
         for (uint32_t i = 0; i < set->count; i++) {
@@ -36,14 +36,15 @@ static bool are_well_formed(const struct hm_dns_own *own)
 }
 
 /* Validates a name and its records. The name must be in the canonical form used in record keys. */
-static bool is_sound(struct plan *plan, const struct hm_dns_list_name *name, struct hm_dns_own *own)
+static bool is_sound(struct plan *plan, const struct hm_dns_list_name *name,
+                     struct hm_dns_static *own)
 {
     struct hm_dns_name parsed;
     char again[HM_DNS_NAME_TEXT_BYTES];
     const char *text = hm_dns_text(&plan->arena, name->name);
     if (hm_dns_name_parse_below(text, &plan->zone_name, &parsed) != HM_OK ||
         hm_dns_name_labels_before(&parsed, &plan->zone_name) < 0 ||
-        strcmp(hm_dns_own_name(&parsed, &plan->zone_name, again), text) != 0) {
+        strcmp(hm_dns_static_name(&parsed, &plan->zone_name, again), text) != 0) {
         return false;
     }
     if (name->records.size == 0) {
@@ -51,12 +52,13 @@ static bool is_sound(struct plan *plan, const struct hm_dns_list_name *name, str
         return true;
     }
     bool is_apex = hm_dns_name_equal(&parsed, &plan->zone_name);
-    return name->records.size <= HM_DNS_OWN_BYTES_MAX &&
-           hm_dns_own_read(name->records, &plan->arena, own) && are_well_formed(own) &&
-           !(is_apex && hm_dns_own_find(own, HM_DNS_CNAME));
+    return name->records.size <= HM_DNS_STATIC_BYTES_MAX &&
+           hm_dns_static_read(name->records, &plan->arena, own) && are_well_formed(own) &&
+           !(is_apex && hm_dns_static_find(own, HM_DNS_CNAME));
 }
 
-static void tell_hidden(struct plan *plan, struct hm_bytes name, const struct hm_dns_own *own)
+static void report_shadowed(struct plan *plan, struct hm_bytes name,
+                            const struct hm_dns_static *own)
 {
     for (uint32_t i = 0; i < own->count; i++) {
         if (hm_dns_name_change_hidden(plan->dns, plan->ask.zone, name, own->sets[i].type, false,
@@ -68,7 +70,7 @@ static void tell_hidden(struct plan *plan, struct hm_bytes name, const struct hm
 
 static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name *name)
 {
-    struct hm_dns_own own;
+    struct hm_dns_static own;
     struct hm_bytes key = hm_dns_zone_key(&plan->arena, plan->zone, name->name);
     const struct hm_module_record *there =
         hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, key);
@@ -87,7 +89,7 @@ static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name 
     hm_dns_write_if(&plan->write, HM_DNS_SCOPE_RECORDS, key, name->index);
     hm_dns_write_change(&plan->write, HM_DNS_SCOPE_RECORDS, key, own.count > 0, name->records);
     if (plan->ask.checks) {
-        tell_hidden(plan, name->name, &own);
+        report_shadowed(plan, name->name, &own);
     }
     return HM_OK;
 }
@@ -100,10 +102,10 @@ static enum hm_status check_room(struct plan *plan)
         names += change->present;
         names -= hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, change->key) != NULL;
     }
-    if (names > HM_DNS_OWN_NAMES_MAX) {
+    if (names > HM_DNS_STATIC_NAMES_MAX) {
         hm_buf_printf(&plan->why,
                       "zone %s would have %zu names with static records, and the limit is %u",
-                      plan->zone, names, HM_DNS_OWN_NAMES_MAX);
+                      plan->zone, names, HM_DNS_STATIC_NAMES_MAX);
         return HM_FULL;
     }
     return HM_OK;
@@ -111,14 +113,14 @@ static enum hm_status check_room(struct plan *plan)
 
 static enum hm_status check_import(struct plan *plan, struct hm_bytes body)
 {
-    if (!hm_dns_import_ask_read(body, &plan->arena, &plan->ask) ||
+    if (!hm_dns_import_request_read(body, &plan->arena, &plan->ask) ||
         plan->ask.names.items_count > HM_DNS_IMPORT_NAMES_MAX) {
         hm_buf_append_text(&plan->why, "malformed import request");
         return HM_BAD_BYTES;
     }
     plan->zone = hm_dns_text(&plan->arena, plan->ask.zone);
     if (hm_dns_name_parse(plan->zone, &plan->zone_name) != HM_OK ||
-        !hm_dns_takes_records(plan->dns->ctx, plan->zone)) {
+        !hm_dns_accepts_records(plan->dns->ctx, plan->zone)) {
         hm_buf_printf(&plan->why,
                       "zone %.255s does not exist. Run `hivemind dns zones` to list the zones",
                       plan->zone);
@@ -138,22 +140,22 @@ static enum hm_status check_import(struct plan *plan, struct hm_bytes body)
 
 /* ---- role hooks ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
     struct plan plan = {.dns = dns, .records = hm_module_records(dns->ctx)};
-    if (!dns->complete || question->number != HM_DNS_ASK_IMPORT) {
+    if (!dns->complete || request->number != HM_DNS_REQUEST_IMPORT) {
         return false;
     }
-    enum hm_status status = check_import(&plan, question->body);
+    enum hm_status status = check_import(&plan, request->body);
     if (status == HM_OK && !plan.ask.checks) {
         static const struct hm_dns_written then = {
             .conflict = "one of the names was changed concurrently. Repeat the import; the records "
                         "committed so far are kept",
             .check = "repeat the import later"};
-        hm_dns_reply_when_written(dns, question, &plan.write,
-                                  hm_dns_reply_until(dns, question, plan.ask.timeout_ms), &then);
+        hm_dns_reply_when_written(dns, request, &plan.write,
+                                  hm_dns_reply_until(dns, request, plan.ask.timeout_ms), &then);
     } else {
-        hm_module_reply(dns->ctx, question->token,
+        hm_module_reply(dns->ctx, request->token,
                         &(struct hm_reply){.status = status,
                                            .reason = hm_buf_view(&plan.why),
                                            .body = hm_buf_view(&plan.hidden)});
@@ -164,4 +166,4 @@ static bool take_question(struct hm_dns *dns, const struct hm_role_request *ques
     return true;
 }
 
-const struct hm_dns_subsystem hm_dns_part_import_requests = {.asked = take_question};
+const struct hm_dns_subsystem hm_dns_subsystem_import_requests = {.requested = handle_request};

@@ -24,12 +24,12 @@ static enum hm_status add_record(struct hm_dns_name_change *change)
     return status == HM_OK ? hm_dns_name_change_add(change) : status;
 }
 
-static enum hm_status take_away(struct hm_dns_name_change *change)
+static enum hm_status remove_records(struct hm_dns_name_change *change)
 {
     if (change->rdata.size && hm_dns_name_change_check_data(change) != HM_OK) {
         return HM_BAD_ARGUMENT;
     }
-    if (!hm_dns_own_remove(&change->own, change->type, change->rdata)) {
+    if (!hm_dns_static_remove(&change->own, change->type, change->rdata)) {
         hm_buf_printf(
             &change->why,
             "%s has no such static record. Run `hivemind dns list %s` to list the static records",
@@ -44,7 +44,7 @@ static enum hm_status set_record(struct hm_dns_name_change *change)
 {
     struct hm_reader in = hm_reader_of(change->rdata);
     enum hm_status status = change->type ? HM_OK : HM_BAD_ARGUMENT;
-    (void)hm_dns_own_remove(&change->own, change->type, (struct hm_bytes){0});
+    (void)hm_dns_static_remove(&change->own, change->type, (struct hm_bytes){0});
     do {
         change->rdata = hm_wire_get_sized(&in, UINT16_MAX);
         status = in.bad ? HM_BAD_BYTES : status == HM_OK ? add_record(change) : status;
@@ -54,12 +54,12 @@ static enum hm_status set_record(struct hm_dns_name_change *change)
 
 static enum hm_status (*const edits[HM_DNS_EDIT_KINDS])(struct hm_dns_name_change *) = {
     [HM_DNS_EDIT_ADD] = add_record,
-    [HM_DNS_EDIT_REMOVE] = take_away,
+    [HM_DNS_EDIT_REMOVE] = remove_records,
     [HM_DNS_EDIT_SET] = set_record};
 
 /* Commits or rejects the change. If no change seems necessary, the write contains only the
  * condition, because this node may not have applied all committed changes yet. */
-static bool write_edit(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
+static bool write_edit(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until)
 {
     HM_LOCAL(hm_buf, value);
     struct hm_dns_written then = {
@@ -69,24 +69,24 @@ static bool write_edit(struct hm_dns *dns, const struct hm_role_request *questio
         .again_after = HM_CONFLICT,
     };
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_edit_ask ask;
-    (void)hm_dns_edit_ask_read(question->body, NULL, &ask); /* validated by take_edit */
+    struct hm_dns_edit_request parameters;
+    (void)hm_dns_edit_request_read(request->body, NULL, &parameters); /* validated by handle_edit */
     struct hm_dns_name_change *change = hm_arena_alloc(&arena, 1, sizeof *change);
     *change = (struct hm_dns_name_change){.dns = dns,
                                           .records = hm_module_records(dns->ctx),
                                           .arena = &arena,
-                                          .type = ask.type,
-                                          .ttl = ask.ttl,
-                                          .rdata = ask.rdata};
-    enum hm_status status = hm_dns_name_change_read(change, ask.zone, ask.name);
+                                          .type = parameters.type,
+                                          .ttl = parameters.ttl,
+                                          .rdata = parameters.rdata};
+    enum hm_status status = hm_dns_name_change_read(change, parameters.zone, parameters.name);
     uint64_t index = change->record ? change->record->index : 0;
     if (status == HM_OK) {
-        status = edits[ask.kind](change);
+        status = edits[parameters.kind](change);
         then.confirms = status == HM_NOT_FOUND;
     }
     if (status == HM_OK) {
-        hm_dns_own_write(&change->own, &value);
-        status = hm_dns_name_change_check_room(change, value.size, HM_DNS_OWN_NAMES_MAX);
+        hm_dns_static_write(&change->own, &value);
+        status = hm_dns_name_change_check_room(change, value.size, HM_DNS_STATIC_NAMES_MAX);
         then.confirms = status == HM_OK && change->record &&
                         hm_bytes_equal(change->record->value, hm_buf_view(&value));
     }
@@ -100,22 +100,22 @@ static bool write_edit(struct hm_dns *dns, const struct hm_role_request *questio
             hm_dns_write_change(&write, HM_DNS_SCOPE_RECORDS, change->key, change->own.count > 0,
                                 change->own.count ? hm_buf_view(&value) : (struct hm_bytes){0});
         }
-        hm_dns_reply_when_written(dns, question, &write, until, &then);
+        hm_dns_reply_when_written(dns, request, &write, until, &then);
     } else {
-        hm_module_reply(dns->ctx, question->token, &then.found);
+        hm_module_reply(dns->ctx, request->token, &then.found);
     }
     hm_buf_fini(&change->why);
     return true;
 }
 
-static void take_edit(struct hm_dns *dns, const struct hm_role_request *question)
+static void handle_edit(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_dns_edit_ask ask;
-    if (!hm_dns_edit_ask_read(question->body, NULL, &ask) || ask.kind >= HM_DNS_EDIT_KINDS ||
-        ask.rdata.size > UINT16_MAX) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed record change request");
+    struct hm_dns_edit_request parameters;
+    if (!hm_dns_edit_request_read(request->body, NULL, &parameters) ||
+        parameters.kind >= HM_DNS_EDIT_KINDS || parameters.rdata.size > UINT16_MAX) {
+        hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed record change request");
     } else {
-        (void)write_edit(dns, question, hm_dns_reply_until(dns, question, ask.timeout_ms));
+        (void)write_edit(dns, request, hm_dns_reply_until(dns, request, parameters.timeout_ms));
     }
 }
 
@@ -129,11 +129,11 @@ static bool next_role_item(struct hm_dns_role_walk *walk, struct hm_bytes after,
     while (hm_dns_role_walk_next(walk, &record)) {
         HM_LOCAL(hm_buf, name);
         HM_LOCAL(hm_buf, value);
-        struct hm_dns_own sets;
+        struct hm_dns_static sets;
         hm_buf_printf(&name, "%.*s" HM_DNS_LIST_ROLE "%s", HM_TEXT(record.name), record.role.text);
         if (hm_bytes_compare(hm_buf_view(&name), after) > 0) {
             hm_dns_role_record_sets(&record.addresses, arena, &sets);
-            hm_dns_own_write(&sets, &value);
+            hm_dns_static_write(&sets, &value);
             *out = (struct hm_dns_list_name){hm_arena_copy(arena, hm_buf_view(&name)), record.index,
                                              hm_arena_copy(arena, hm_buf_view(&value))};
             return true;
@@ -153,24 +153,24 @@ static bool next_static_item(struct hm_dns_walk *walk, struct hm_dns_list_name *
 }
 
 /* Replies with one page of the static records and the records of roles, merged by name. */
-static void reply_with_names(struct hm_module_ctx *ctx, const struct hm_role_request *question,
-                             const struct hm_dns_names_ask *ask)
+static void reply_with_names(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                             const struct hm_dns_names_request *parameters)
 {
     const struct hm_records *records = hm_module_records(ctx);
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, body);
-    const char *text = hm_dns_text(&arena, ask->zone);
+    const char *text = hm_dns_text(&arena, parameters->zone);
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, text);
     struct hm_dns_names names = {
         .items = hm_arena_alloc(&arena, HM_DNS_LIST_NAMES_MAX, sizeof *names.items)};
     struct hm_dns_role_walk role_walk;
     struct hm_dns_list_name static_item, role_item;
     size_t size = 0;
-    walk.place =
-        hm_module_records_after(records, &walk.scope, hm_dns_zone_key(&arena, text, ask->after));
-    hm_dns_role_walk_begin(&role_walk, records, text, hm_dns_key_zone(ask->after));
+    walk.place = hm_module_records_after(records, &walk.scope,
+                                         hm_dns_zone_key(&arena, text, parameters->after));
+    hm_dns_role_walk_begin(&role_walk, records, text, hm_dns_key_zone(parameters->after));
     bool has_static = next_static_item(&walk, &static_item);
-    bool has_role = next_role_item(&role_walk, ask->after, &arena, &role_item);
+    bool has_role = next_role_item(&role_walk, parameters->after, &arena, &role_item);
     while (has_static || has_role) {
         if (names.items_count == HM_DNS_LIST_NAMES_MAX || size > PAGE_BYTES) {
             names.more = true;
@@ -182,26 +182,26 @@ static void reply_with_names(struct hm_module_ctx *ctx, const struct hm_role_req
             has_static = next_static_item(&walk, &static_item);
         } else {
             *item = role_item;
-            has_role = next_role_item(&role_walk, ask->after, &arena, &role_item);
+            has_role = next_role_item(&role_walk, parameters->after, &arena, &role_item);
         }
         size += item->name.size + item->records.size;
     }
     hm_dns_names_write(&names, &body);
-    hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 
-static void tell_zone_names(struct hm_dns *dns, const struct hm_role_request *question)
+static void handle_names_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
     struct hm_module_ctx *ctx = dns->ctx;
-    struct hm_dns_names_ask ask;
+    struct hm_dns_names_request parameters;
     HM_LOCAL(hm_arena, arena);
-    if (!hm_dns_names_ask_read(question->body, NULL, &ask)) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed zone request");
-    } else if (!hm_dns_takes_records(ctx, hm_dns_text(&arena, ask.zone))) {
-        hm_dns_reply(dns, question->token, HM_NOT_FOUND,
+    if (!hm_dns_names_request_read(request->body, NULL, &parameters)) {
+        hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
+    } else if (!hm_dns_accepts_records(ctx, hm_dns_text(&arena, parameters.zone))) {
+        hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "zone does not exist. Run `hivemind dns zones` to list the zones");
     } else {
-        reply_with_names(ctx, question, &ask);
+        reply_with_names(ctx, request, &parameters);
     }
 }
 
@@ -224,15 +224,15 @@ static size_t count_proved_names(struct hm_dns *dns, const char *zone)
 
 /* Adds or removes an ACME DNS-01 challenge record (RFC 8555, section 8.4). These are the only
  * records that nginx nodes may change. */
-static void take_proof(struct hm_dns *dns, const struct hm_role_request *question)
+static void handle_challenge(struct hm_dns *dns, const struct hm_role_request *request)
 {
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, rdata);
     HM_LOCAL(hm_buf, body);
     struct hm_dns_name name;
-    struct hm_role_request edit = *question;
-    const struct hm_module_member *asker = hm_module_find_member(dns->ctx, &question->from);
-    struct hm_bytes rest = question->body;
+    struct hm_role_request edit = *request;
+    const struct hm_module_member *requester = hm_module_find_member(dns->ctx, &request->from);
+    struct hm_bytes rest = request->body;
     bool adds = hm_text_is(hm_text_word(&rest), "add");
     struct hm_bytes site = hm_text_word(&rest);
     struct hm_bytes proof = hm_text_word(&rest);
@@ -241,33 +241,33 @@ static void take_proof(struct hm_dns *dns, const struct hm_role_request *questio
         hm_dns_name_parse(hm_buf_text(&text), &name) == HM_OK
             ? hm_dns_build_zone_of(dns->composer.build, &name, HM_DNS_TXT)
             : NULL;
-    edit.role = asker && hm_module_member_has_role(asker, "dc") ? "dc" : HM_NGINX_ROLE;
+    edit.role = requester && hm_module_member_has_role(requester, "dc") ? "dc" : HM_NGINX_ROLE;
     if (!hm_module_may_command(dns->ctx, &edit)) {
         return;
     }
     if (!zone || (adds && !proof.size) || proof.size > UINT8_MAX) {
-        hm_dns_reply(dns, question->token, HM_NOT_FOUND,
+        hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "%.255s is not in any zone that the cluster's DNS servers serve",
                      hm_buf_text(&text));
         return;
     }
     if (adds && strcmp(edit.role, "dc") == 0 &&
         count_proved_names(dns, HM_DNS_NAME_TEXT(zone)) >= PROVED_NAMES_MAX) {
-        hm_dns_reply(dns, question->token, HM_FULL, "the zone has too many ACME challenge records");
+        hm_dns_reply(dns, request->token, HM_FULL, "the zone has too many ACME challenge records");
         return;
     }
     hm_put_u8(&rdata, (uint8_t)proof.size);
     hm_buf_append(&rdata, proof.data, proof.size);
     rdata.size = proof.size ? rdata.size : 0; /* empty data removes all records */
-    hm_dns_edit_ask_write(
-        &(struct hm_dns_edit_ask){.zone = hm_bytes_of_text(HM_DNS_NAME_TEXT(zone)),
-                                  .name = hm_buf_view(&text),
-                                  .kind = adds ? HM_DNS_EDIT_ADD : HM_DNS_EDIT_REMOVE,
-                                  .type = HM_DNS_TXT,
-                                  .rdata = hm_buf_view(&rdata)},
+    hm_dns_edit_request_write(
+        &(struct hm_dns_edit_request){.zone = hm_bytes_of_text(HM_DNS_NAME_TEXT(zone)),
+                                      .name = hm_buf_view(&text),
+                                      .kind = adds ? HM_DNS_EDIT_ADD : HM_DNS_EDIT_REMOVE,
+                                      .type = HM_DNS_TXT,
+                                      .rdata = hm_buf_view(&rdata)},
         &body);
     edit.body = hm_buf_view(&body);
-    take_edit(dns, &edit);
+    handle_edit(dns, &edit);
 }
 
 static bool add_late(json_t *late, const struct hm_name *node, const struct hm_reply *reply)
@@ -278,7 +278,7 @@ static bool add_late(json_t *late, const struct hm_name *node, const struct hm_r
     return false;
 }
 
-static void tell_late(struct hm_dns *dns, uint64_t token, json_t *late)
+static void report_late(struct hm_dns *dns, uint64_t token, json_t *late)
 {
     const char *node = json_string_value(json_array_get(late, 0));
     hm_dns_reply(dns, token, node ? HM_BUSY : HM_OK, "%s%s",
@@ -287,43 +287,45 @@ static void tell_late(struct hm_dns *dns, uint64_t token, json_t *late)
 }
 
 /* Replies once this node's DNS answers reflect the requested log index. */
-static bool tell_served(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
+static bool reply_when_served(struct hm_dns *dns, const struct hm_role_request *request,
+                              hm_ms until)
 {
-    static const struct hm_dns_survey survey = {add_late, tell_late};
+    static const struct hm_dns_survey survey = {add_late, report_late};
     HM_LOCAL(hm_arena, arena);
-    uint64_t index = strtoull(hm_dns_text(&arena, question->body), NULL, 10);
+    uint64_t index = strtoull(hm_dns_text(&arena, request->body), NULL, 10);
     bool is_served = hm_module_index(dns->ctx) >= index && hm_dns_catalog_sync_serves(dns);
     if (!is_served && hm_module_now(dns->ctx) < until) {
         return false;
     }
     json_t *late = is_served ? json_array() : json_pack("[s]", hm_module_name(dns->ctx)->text);
-    if (hm_dns_is_from_peer(dns, question)) {
-        tell_late(dns, question->token, late);
+    if (hm_dns_is_from_peer(dns, request)) {
+        report_late(dns, request->token, late);
     } else {
-        hm_dns_ask_peers(dns, question, &survey, late);
+        hm_dns_query_peers(dns, request, &survey, late);
     }
     return true;
 }
 
 /* ---- role hooks ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
     if (!dns->complete) {
         return false;
     }
-    if (question->number == HM_DNS_ASK_EDIT) {
-        take_edit(dns, question);
-    } else if (question->number == HM_DNS_REQUEST_CHALLENGE) {
-        take_proof(dns, question);
-    } else if (question->number == HM_DNS_REQUEST_SERVED) {
-        hm_dns_reply_when_able(dns, question, hm_module_now(dns->ctx) + SERVED_MS, tell_served);
-    } else if (question->number == HM_DNS_ASK_RECORDS) {
-        tell_zone_names(dns, question);
+    if (request->number == HM_DNS_REQUEST_EDIT) {
+        handle_edit(dns, request);
+    } else if (request->number == HM_DNS_REQUEST_CHALLENGE) {
+        handle_challenge(dns, request);
+    } else if (request->number == HM_DNS_REQUEST_SERVED) {
+        hm_dns_reply_when_able(dns, request, hm_module_now(dns->ctx) + SERVED_MS,
+                               reply_when_served);
+    } else if (request->number == HM_DNS_REQUEST_RECORDS) {
+        handle_names_request(dns, request);
     } else {
         return false;
     }
     return true;
 }
 
-const struct hm_dns_subsystem hm_dns_part_record_requests = {.asked = take_question};
+const struct hm_dns_subsystem hm_dns_subsystem_record_requests = {.requested = handle_request};

@@ -16,7 +16,7 @@
 #define PROOF_NAME "_acme-challenge" /* RFC 8555, section 8.4 */
 #define PROOFS_MAX 100u
 
-bool hm_dns_takes_records(const struct hm_module_ctx *ctx, const char *zone)
+bool hm_dns_accepts_records(const struct hm_module_ctx *ctx, const char *zone)
 {
     const struct hm_records *records = hm_module_records(ctx);
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_ZONES, NULL);
@@ -39,7 +39,7 @@ enum hm_status hm_dns_name_change_read(struct hm_dns_name_change *change, struct
     const char *text = hm_dns_text(change->arena, name);
     change->zone = hm_dns_text(change->arena, zone);
     if (hm_dns_name_parse(change->zone, &change->zone_name) != HM_OK ||
-        !hm_dns_takes_records(change->dns->ctx, change->zone)) {
+        !hm_dns_accepts_records(change->dns->ctx, change->zone)) {
         hm_buf_printf(&change->why,
                       "zone %.255s does not exist. Run `hivemind dns zones` to list the zones",
                       change->zone);
@@ -71,11 +71,11 @@ enum hm_status hm_dns_name_change_read(struct hm_dns_name_change *change, struct
 static void add_zone_file(struct hm_dns_name_change *change, struct hm_bytes within)
 {
     struct hm_bytes value;
-    struct hm_dns_own own;
+    struct hm_dns_static own;
     if (hm_dns_file_option_of(change->records, change->zone).order == HM_DNS_FILE_FIRST &&
         hm_dns_blocks_find(change->records, change->zone, within, &value) &&
-        hm_dns_own_read(value, change->arena, &own)) {
-        hm_dns_own_merge(&change->file, &own);
+        hm_dns_static_read(value, change->arena, &own)) {
+        hm_dns_static_merge(&change->file, &own);
     }
 }
 
@@ -83,18 +83,18 @@ void hm_dns_name_change_begin(struct hm_dns_name_change *change)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     struct hm_bytes within =
-        hm_bytes_of_text(hm_dns_own_name(&change->name, &change->zone_name, text));
+        hm_bytes_of_text(hm_dns_static_name(&change->name, &change->zone_name, text));
     hm_dns_name_format(&change->name, change->text);
     change->key = hm_dns_zone_key(change->arena, change->zone, within);
     change->record = hm_dns_record_find(change->records, HM_DNS_SCOPE_RECORDS, change->key);
-    if (change->record && !hm_dns_own_read(change->record->value, change->arena, &change->own)) {
+    if (change->record && !hm_dns_static_read(change->record->value, change->arena, &change->own)) {
         change->own.count = 0; /* the new records replace the invalid value */
     }
     HM_LOCAL(hm_buf, file_key);
-    hm_buf_printf(&file_key, "%.*s" HM_DNS_OWN_FILE, HM_TEXT(change->key));
+    hm_buf_printf(&file_key, "%.*s" HM_DNS_STATIC_FILE, HM_TEXT(change->key));
     const struct hm_module_record *file =
         hm_dns_record_find(change->records, HM_DNS_SCOPE_RECORDS, hm_buf_view(&file_key));
-    if (file && !hm_dns_own_read(file->value, change->arena, &change->file)) {
+    if (file && !hm_dns_static_read(file->value, change->arena, &change->file)) {
         change->file.count = 0;
     }
     add_zone_file(change, within);
@@ -104,19 +104,19 @@ enum hm_status hm_dns_name_change_check_data(struct hm_dns_name_change *change)
 {
     change->rdata = hm_arena_copy(change->arena, change->rdata);
     uint8_t *rdata = (uint8_t *)change->rdata.data;
-    if (!hm_dns_own_takes(change->type)) {
+    if (!hm_dns_static_accepts(change->type)) {
         hm_buf_printf(&change->why, "%s records cannot be added: the DNS server generates them",
                       change->type == HM_DNS_SOA ? "SOA" : HM_DNS_TYPE_TEXT(change->type));
         return HM_BAD_ARGUMENT;
     }
-    if (!hm_dns_own_check(change->type, rdata, change->rdata.size)) {
+    if (!hm_dns_static_check(change->type, rdata, change->rdata.size)) {
         hm_buf_printf(&change->why, "invalid data for record type %s",
                       HM_DNS_TYPE_TEXT(change->type));
         return HM_BAD_ARGUMENT;
     }
-    if (change->ttl > HM_DNS_OWN_TTL_MAX) {
+    if (change->ttl > HM_DNS_STATIC_TTL_MAX) {
         hm_buf_printf(&change->why, "the TTL of %u seconds exceeds the maximum of %u (one week)",
-                      change->ttl, HM_DNS_OWN_TTL_MAX);
+                      change->ttl, HM_DNS_STATIC_TTL_MAX);
         return HM_BAD_ARGUMENT;
     }
     return HM_OK;
@@ -222,7 +222,8 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
         return HM_DENIED;
     }
     char within[HM_DNS_NAME_TEXT_BYTES];
-    if (is_cut && cluster_has(change, hm_dns_own_name(&change->name, &change->zone_name, within))) {
+    if (is_cut &&
+        cluster_has(change, hm_dns_static_name(&change->name, &change->zone_name, within))) {
         hm_buf_printf(
             &change->why,
             "cannot delegate %s: the cluster has virtual hosts below that name. Use another name",
@@ -234,14 +235,14 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
 
 /* Finds the static records at a name, except NS records that the cluster's names override. */
 static bool find_records(void *context, const char *name, struct hm_arena *arena,
-                         struct hm_dns_own *out)
+                         struct hm_dns_static *out)
 {
     const struct hm_dns_name_change *change = context;
     struct hm_dns_view view = hm_dns_cluster_view(change->dns->ctx);
     bool found = view.own(view.context, change->zone, name, arena, out);
-    if (found && hm_dns_own_find(out, HM_DNS_NS) &&
+    if (found && hm_dns_static_find(out, HM_DNS_NS) &&
         sources_of(change) == HM_DNS_SOURCES_CLUSTER_RECORDS && cluster_has(change, name)) {
-        (void)hm_dns_own_remove(out, HM_DNS_NS, (struct hm_bytes){0});
+        (void)hm_dns_static_remove(out, HM_DNS_NS, (struct hm_bytes){0});
     }
     return found;
 }
@@ -288,7 +289,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
     if (is_apex || (change->type != HM_DNS_NS && change->type != HM_DNS_DNAME)) {
         return HM_OK;
     }
-    if (change->type == HM_DNS_NS && !hm_dns_own_find(&change->own, HM_DNS_NS)) {
+    if (change->type == HM_DNS_NS && !hm_dns_static_find(&change->own, HM_DNS_NS)) {
         for (uint32_t i = 0; i < change->own.count; i++) {
             uint16_t type = change->own.sets[i].type;
             if (type != HM_DNS_DS && type != HM_DNS_A && type != HM_DNS_AAAA &&
@@ -315,10 +316,10 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
     }
     while ((at = hm_dns_walk_next(&walk, &within))) {
         bool file;
-        within = hm_dns_own_tail(within, &file);
+        within = hm_dns_static_tail(within, &file);
         if (within.size > own.size && hm_text_is_within(within, own) &&
-            (change->type == HM_DNS_DNAME ||
-             !(hm_dns_own_has(at->value, HM_DNS_A) || hm_dns_own_has(at->value, HM_DNS_AAAA)))) {
+            (change->type == HM_DNS_DNAME || !(hm_dns_static_has(at->value, HM_DNS_A) ||
+                                               hm_dns_static_has(at->value, HM_DNS_AAAA)))) {
             hm_buf_printf(&change->why,
                           "%.*s.%s has records, which the new record would hide: remove them first",
                           HM_TEXT(within), change->zone);
@@ -327,7 +328,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
     }
     char text[HM_DNS_NAME_TEXT_BYTES];
     if (change->type == HM_DNS_DNAME && sources_of(change) != HM_DNS_SOURCES_RECORDS &&
-        cluster_has(change, hm_dns_own_name(&change->name, &change->zone_name, text))) {
+        cluster_has(change, hm_dns_static_name(&change->name, &change->zone_name, text))) {
         hm_buf_printf(&change->why,
                       "the cluster has virtual hosts below %s, which the new record would hide: "
                       "use another name",
@@ -341,19 +342,19 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
  * CNAME or DNAME. */
 static enum hm_status check_beside(struct hm_dns_name_change *change)
 {
-    struct hm_dns_own *own = &change->own;
+    struct hm_dns_static *own = &change->own;
     bool is_cname = change->type == HM_DNS_CNAME;
     bool adds_up =
         change->type == HM_DNS_NS && hm_dns_name_equal(&change->name, &change->zone_name);
-    if (change->file.count > 0 && (is_cname || hm_dns_own_find(&change->file, HM_DNS_CNAME) ||
-                                   (hm_dns_own_find(&change->file, change->type) && !adds_up))) {
+    if (change->file.count > 0 && (is_cname || hm_dns_static_find(&change->file, HM_DNS_CNAME) ||
+                                   (hm_dns_static_find(&change->file, change->type) && !adds_up))) {
         hm_buf_printf(&change->why,
                       "%s has %s records in the zone's configuration, which take precedence: "
                       "change them there, and reload",
                       change->text, HM_DNS_TYPE_TEXT(change->file.sets[0].type));
         return HM_DENIED;
     }
-    const struct hm_dns_own_set *same = hm_dns_own_find(own, change->type);
+    const struct hm_dns_static_set *same = hm_dns_static_find(own, change->type);
     if (same && (is_cname || change->type == HM_DNS_DNAME) &&
         !hm_bytes_equal(same->rdata[0], change->rdata)) {
         hm_buf_printf(&change->why,
@@ -361,7 +362,7 @@ static enum hm_status check_beside(struct hm_dns_name_change *change)
                       change->text, HM_DNS_TYPE_TEXT(change->type));
         return HM_DENIED;
     }
-    if (!same && own->count > 0 && (is_cname || hm_dns_own_find(own, HM_DNS_CNAME))) {
+    if (!same && own->count > 0 && (is_cname || hm_dns_static_find(own, HM_DNS_CNAME))) {
         hm_buf_printf(&change->why,
                       "%s has %s records, and a CNAME cannot coexist with other records: remove "
                       "them first, or add address records instead of the CNAME",
@@ -397,9 +398,9 @@ enum hm_status hm_dns_name_change_add(struct hm_dns_name_change *change)
             return status;
         }
     }
-    if (!hm_dns_own_add(&change->own, change->arena, change->type, change->ttl, change->rdata)) {
+    if (!hm_dns_static_add(&change->own, change->arena, change->type, change->ttl, change->rdata)) {
         hm_buf_printf(&change->why, "%s has reached the limit of %u record types", change->text,
-                      HM_DNS_OWN_TYPES_MAX);
+                      HM_DNS_STATIC_TYPES_MAX);
         return HM_FULL;
     }
     return HM_OK;
@@ -411,15 +412,15 @@ enum hm_status hm_dns_name_change_check_room(struct hm_dns_name_change *change, 
     size_t count = hm_dns_record_count(change->records, HM_DNS_SCOPE_RECORDS, change->zone);
     /* ACME challenge records exist only for minutes, so they may exceed the zone's limit. */
     bool is_proof = strncasecmp(change->text, PROOF_NAME, strlen(PROOF_NAME)) == 0;
-    if (size > HM_DNS_OWN_BYTES_MAX) {
+    if (size > HM_DNS_STATIC_BYTES_MAX) {
         hm_buf_printf(&change->why, "the records of %s exceed the limit of %u bytes", change->text,
-                      HM_DNS_OWN_BYTES_MAX);
+                      HM_DNS_STATIC_BYTES_MAX);
         return HM_TOO_LARGE;
     }
     if (!change->record && count >= names_max + (is_proof ? PROOFS_MAX : 0)) {
         hm_buf_printf(
             &change->why, "zone %s has %zu names with static records and has reached the limit%s",
-            change->zone, count, names_max < HM_DNS_OWN_NAMES_MAX ? " for dynamic updates" : "");
+            change->zone, count, names_max < HM_DNS_STATIC_NAMES_MAX ? " for dynamic updates" : "");
         return HM_FULL;
     }
     return HM_OK;

@@ -16,8 +16,8 @@ struct hm_dns_name_change {
     char text[HM_DNS_NAME_TEXT_BYTES];     /* the full name */
     struct hm_bytes key;                   /* key of the name's record */
     const struct hm_module_record *record; /* NULL if none is committed */
-    struct hm_dns_own own;                 /* static records being edited */
-    struct hm_dns_own file;                /* records from the zone's configuration */
+    struct hm_dns_static own;              /* static records being edited */
+    struct hm_dns_static file;             /* records from the zone's configuration */
     /* Set if the caller knows that the cluster does not use the name. Skips that check. */
     bool is_free;
 
@@ -33,7 +33,7 @@ struct hm_dns_name_change {
 
 /* Returns true if `zone` is a committed zone, or a reverse zone of a committed zone (the
  * `reverse` setting). */
-bool hm_dns_takes_records(const struct hm_module_ctx *ctx, const char *zone);
+bool hm_dns_accepts_records(const struct hm_module_ctx *ctx, const char *zone);
 
 /* Starts a change from a zone and a name in presentation format. If this function or a function
  * below fails, `why` contains the reason. */

@@ -12,12 +12,12 @@
 #include <string.h>
 
 #define ANNOUNCED_MAX 65u /* names per announcement: a service and its virtual hosts */
-/* Size limit of `told`. Above the limit, the buffer is cleared and all warnings are logged
+/* Size limit of `reported`. Above the limit, the buffer is cleared and all warnings are logged
  * again. */
-#define TOLD_BYTES_MAX (64u << 10)
+#define REPORTED_BYTES_MAX (64u << 10)
 
-struct hm_dns_hidden_records {
-    struct hm_buf told; /* "ZONE NAME\n" for each logged name that is still shadowed */
+struct hm_dns_shadowed_records {
+    struct hm_buf reported; /* "ZONE NAME\n" for each logged name that is still shadowed */
 };
 
 /* Appends the types of the shadowed records at a name ("A, AAAA") to `types`, and the reason for
@@ -27,7 +27,7 @@ static bool list_hidden(struct hm_dns *dns, const char *zone, struct hm_bytes wi
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_view view = hm_dns_cluster_view(dns->ctx);
-    struct hm_dns_own own;
+    struct hm_dns_static own;
     bool seen = view.own(view.context, zone, hm_dns_text(&arena, within), &arena, &own);
     for (uint32_t i = 0; seen && i < own.count; i++) {
         HM_LOCAL(hm_buf, reason);
@@ -49,17 +49,18 @@ static void look_at_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
     HM_LOCAL(hm_buf, types);
     HM_LOCAL(hm_buf, why);
     HM_LOCAL(hm_buf, line);
-    struct hm_buf *told = &dns->hidden_records->told;
+    struct hm_buf *reported = &dns->shadowed_records->reported;
     bool hidden = list_hidden(dns, zone, within, &types, &why);
     hm_buf_printf(&line, "%s %.*s\n", zone, HM_TEXT(within));
-    uint8_t *at = told->size ? memmem(told->data, told->size, line.data, line.size) : NULL;
+    uint8_t *at =
+        reported->size ? memmem(reported->data, reported->size, line.data, line.size) : NULL;
     if (at && !hidden) {
-        HM_REMOVE(told->data, told->size, (size_t)(at - told->data), line.size);
+        HM_REMOVE(reported->data, reported->size, (size_t)(at - reported->data), line.size);
     } else if (hidden && !at) {
-        if (told->size > TOLD_BYTES_MAX) {
-            hm_buf_clear(told);
+        if (reported->size > REPORTED_BYTES_MAX) {
+            hm_buf_clear(reported);
         }
-        hm_buf_append(told, line.data, line.size);
+        hm_buf_append(reported, line.data, line.size);
         hm_module_log(dns->ctx, HM_LOG_WARN, "records not served", "zone=%s reason=\"%.*s\"", zone,
                       HM_TEXT(why));
     }
@@ -75,7 +76,7 @@ static struct hm_bytes name_within(struct hm_bytes vhost, const char *zone)
                                    : (struct hm_bytes){vhost.data, inside ? vhost.size - tail : 0};
 }
 
-static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     struct hm_bytes name = {(const uint8_t *)note->name.text, note->name.size};
     for (size_t i = 0; i < dns->zones.count && dns->complete; i++) {
@@ -155,7 +156,7 @@ static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_named *zo
         const struct hm_dns_image *image = served ? hm_dns_zone_signed(served) : NULL;
         bool is_there = !image;
         if (image) {
-            struct hm_dns_image_found found;
+            struct hm_dns_image_match found;
             HM_LOCAL(hm_buf, wildcard);
             hm_dns_image_look_up(image, hm_dns_name_bytes(&name), &found);
             hm_buf_append(&wildcard, "\1*", 2);
@@ -172,12 +173,12 @@ static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_named *zo
     }
 }
 
-static bool answer_announced(struct hm_dns *dns, const struct hm_role_request *question)
+static bool answer_announced(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_bytes rest = question->body;
+    struct hm_bytes rest = request->body;
     HM_LOCAL(hm_buf, lines);
-    bool is_before = question->number == HM_DNS_REQUEST_CLAIMS;
-    if ((question->number != HM_DNS_REQUEST_ANNOUNCED && !is_before) || !dns->complete) {
+    bool is_before = request->number == HM_DNS_REQUEST_CLAIMS;
+    if ((request->number != HM_DNS_REQUEST_ANNOUNCED && !is_before) || !dns->complete) {
         return false;
     }
     struct hm_bytes name;
@@ -198,18 +199,18 @@ static bool answer_announced(struct hm_dns *dns, const struct hm_role_request *q
             }
         }
     }
-    hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&lines)});
+    hm_module_reply(dns->ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&lines)});
     return true;
 }
 
 static void end_look(struct hm_dns *dns)
 {
-    hm_buf_fini(&dns->hidden_records->told);
+    hm_buf_fini(&dns->shadowed_records->reported);
 }
 
-const struct hm_dns_subsystem hm_dns_part_hidden_records = {
-    .keeps = HM_DNS_KEEPS(hidden_records),
-    .changed = see_change,
-    .asked = answer_announced,
+const struct hm_dns_subsystem hm_dns_subsystem_shadowed_records = {
+    .keeps = HM_DNS_STATE(shadowed_records),
+    .changed = on_change,
+    .requested = answer_announced,
     .fini = end_look,
 };

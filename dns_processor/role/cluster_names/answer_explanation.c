@@ -34,8 +34,8 @@ static const char *const holders[] = {
 /* ---- the answer ---- */
 
 /* Resolves a query as the server would over TCP, so that the response is not truncated. */
-static size_t answer_question(const struct hm_dns_map *map, const struct hm_dns_name *name,
-                              uint16_t type, uint8_t *out)
+static size_t resolve_query(const struct hm_dns_map *map, const struct hm_dns_name *name,
+                            uint16_t type, uint8_t *out)
 {
     uint8_t query[HM_DNS_HEADER_SIZE + HM_DNS_NAME_MAX + 4] = {[5] = 1};
     size_t end = HM_DNS_HEADER_SIZE + (size_t)name->size;
@@ -285,7 +285,7 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     HM_AUTO_FREE uint8_t *packet = hm_alloc(1, HM_DNS_TCP_MAX);
-    size_t size = answer_question(map, name, type, packet);
+    size_t size = resolve_query(map, name, type, packet);
     struct trace trace = {
         .type = type, .tag = &source->tag, .shown = shown, .instances = json_array()};
     HM_LOCAL(hm_arena, arena);
@@ -301,7 +301,7 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
         urcu_qsbr_thread_offline();
         json_object_set_new(out, "code",
                             json_string(hm_dns_counted_code(
-                                hm_dns_code_place((enum hm_dns_rcode)(packet[3] & 15)))));
+                                hm_dns_code_index((enum hm_dns_rcode)(packet[3] & 15)))));
         json_object_set_new(out, "records", list_records(&trace.answer));
         if (source->service.size) {
             hm_module_instances(ctx, &source->service, trace_instance, &trace);
@@ -316,11 +316,11 @@ static const char *find_role_source(struct hm_module_ctx *ctx, const struct hm_d
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_view view = hm_dns_cluster_view(ctx);
-    struct hm_dns_own own;
+    struct hm_dns_static own;
     struct hm_dns_role_record record;
     char within[HM_DNS_NAME_TEXT_BYTES];
     const char *apex = HM_DNS_NAME_TEXT(hm_dns_zone_name(zone));
-    (void)hm_dns_own_name(name, hm_dns_zone_name(zone), within);
+    (void)hm_dns_static_name(name, hm_dns_zone_name(zone), within);
     if (!view.own(view.context, apex, within, &arena, &own) || !own.has_role_addresses ||
         !hm_dns_role_record_find(hm_module_records(ctx), apex, hm_bytes_of_text(within), &record)) {
         return NULL;
@@ -365,13 +365,13 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
 /* ---- requests ---- */
 
 /* Replaces the local result with the result of a peer that serves the zone. */
-static bool take_peers_answer(json_t *found, const struct hm_name *, const struct hm_reply *reply)
+static bool use_peer_result(json_t *found, const struct hm_name *, const struct hm_reply *reply)
 {
-    json_auto_t *told = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
-    bool has_zone = reply->status == HM_OK && json_is_string(json_object_get(told, "zone"));
+    json_auto_t *reported = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
+    bool has_zone = reply->status == HM_OK && json_is_string(json_object_get(reported, "zone"));
     if (has_zone) {
         json_object_clear(found);
-        json_object_update(found, told);
+        json_object_update(found, reported);
     }
     return has_zone;
 }
@@ -379,32 +379,32 @@ static bool take_peers_answer(json_t *found, const struct hm_name *, const struc
 /* Replies with the name's zone, the source of its records, and the service of a virtual host. If
  * the request has a type, adds the DNS answer and the reason why each instance is included or
  * omitted. Queries the peers if this node does not serve the zone. */
-static void tell_why(struct hm_dns *dns, const struct hm_role_request *question)
+static void reply_with_explanation(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    static const struct hm_dns_survey survey = {take_peers_answer, hm_dns_reply_json};
+    static const struct hm_dns_survey survey = {use_peer_result, hm_dns_reply_json};
     struct hm_dns_name name;
-    json_auto_t *asked =
-        json_loadb((const char *)question->body.data, question->body.size, 0, NULL);
-    const char *text = json_string_value(json_object_get(asked, "name"));
-    const char *type = json_string_value(json_object_get(asked, "type"));
+    json_auto_t *requested =
+        json_loadb((const char *)request->body.data, request->body.size, 0, NULL);
+    const char *text = json_string_value(json_object_get(requested, "name"));
+    const char *type = json_string_value(json_object_get(requested, "type"));
     if (!text || hm_dns_name_parse(text, &name) != HM_OK) {
-        hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT, "invalid domain name");
+        hm_dns_reply(dns, request->token, HM_BAD_ARGUMENT, "invalid domain name");
     } else if (type && !hm_dns_type_read(type)) {
-        hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT,
+        hm_dns_reply(dns, request->token, HM_BAD_ARGUMENT,
                      "invalid record type: expected a type such as A, SRV or TYPE65280");
     } else {
         json_t *json = describe_name(dns->ctx, dns->map, dns->composer.build, &name,
                                      type ? hm_dns_type_read(type) : 0);
-        if (hm_dns_map_zone_of(dns->map, &name) || hm_dns_is_from_peer(dns, question)) {
-            hm_dns_reply_json(dns, question->token, json);
+        if (hm_dns_map_zone_of(dns->map, &name) || hm_dns_is_from_peer(dns, request)) {
+            hm_dns_reply_json(dns, request->token, json);
         } else {
-            hm_dns_ask_peers(dns, question, &survey, json);
+            hm_dns_query_peers(dns, request, &survey, json);
         }
     }
 }
 
 /* Replies to `hivemind doctor` with the DNS answers for the cluster's virtual hosts. */
-static void tell_sites(struct hm_dns *dns, const struct hm_role_request *question)
+static void reply_with_vhosts(struct hm_dns *dns, const struct hm_role_request *request)
 {
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_SCOPE_VHOSTS, NULL);
     json_t *sites = json_array();
@@ -425,21 +425,21 @@ static void tell_sites(struct hm_dns *dns, const struct hm_role_request *questio
         json_object_del(json, "instances");
         json_array_append_new(sites, json);
     }
-    hm_dns_reply_json(dns, question->token, sites);
+    hm_dns_reply_json(dns, request->token, sites);
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    bool is_why = question->number == HM_DNS_ASK_WHY;
-    bool taken = (is_why || question->number == HM_DNS_REQUEST_VHOSTS) && dns->complete;
+    bool is_why = request->number == HM_DNS_REQUEST_WHY;
+    bool taken = (is_why || request->number == HM_DNS_REQUEST_VHOSTS) && dns->complete;
     if (taken) {
         (void)hm_dns_catalog_sync_serves(dns); /* waits for pending map updates */
-        (is_why ? tell_why : tell_sites)(dns, question);
+        (is_why ? reply_with_explanation : reply_with_vhosts)(dns, request);
     }
     return taken;
 }
 
-const struct hm_dns_subsystem hm_dns_part_explain_answer = {.asked = take_question};
+const struct hm_dns_subsystem hm_dns_subsystem_answer_explanation = {.requested = handle_request};
 
 /* ---- over HTTP ---- */
 
@@ -453,7 +453,7 @@ static const struct hm_conf_key parameters[] = {
 static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/dns/why/{name}",
-     .number = HM_DNS_ASK_WHY,
+     .number = HM_DNS_REQUEST_WHY,
      .permission = HM_HTTP_READ,
      .help = "explain where the records of a DNS name come from: a host, a nameserver, a service, "
              "a virtual host, static records (`records_of` is the matching wildcard or DNAME), the "

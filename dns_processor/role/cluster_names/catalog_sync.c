@@ -26,14 +26,14 @@ struct filling {
     uint64_t order;         /* last writer job for this map, once `composed` */
 };
 
-struct hm_dns_follow_catalog {
+struct hm_dns_catalog_sync {
     bool answers; /* the active map is complete; if false, zones return SERVFAIL */
     bool stale;   /* answers come from the state on disk, not from the cluster */
     bool ended;   /* the node is fenced; stays incomplete until it rejoins */
     struct filling filling;
     struct hm_dns_slice slice;
     struct hm_dns_pairs failover_names; /* names from roles, with the services they depend on */
-    hm_ms told_at;     /* time of the last HM_CHANGE_ALL with live state; 0: never */
+    hm_ms reported_at; /* time of the last HM_CHANGE_ALL with live state; 0: never */
     hm_ms complete_at; /* next time to check whether the catalog is complete */
 };
 
@@ -59,7 +59,7 @@ static void update_proxies(struct hm_dns *dns)
 static void index_all_failover_names(struct hm_dns *dns)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
-    struct hm_dns_pairs *index = &dns->follow_catalog->failover_names;
+    struct hm_dns_pairs *index = &dns->catalog_sync->failover_names;
     hm_dns_pairs_fini(index);
     HM_EACH(dns->zones.items, dns->zones.count, zone) {
         struct hm_dns_role_walk walk;
@@ -74,7 +74,7 @@ static void index_all_failover_names(struct hm_dns *dns)
 /* Queues the names whose addresses depend on the health of this service. */
 static void queue_failover_names(struct hm_dns *dns, const struct hm_name *service)
 {
-    const struct hm_dns_pairs *index = &dns->follow_catalog->failover_names;
+    const struct hm_dns_pairs *index = &dns->catalog_sync->failover_names;
     struct hm_bytes name;
     for (uint32_t cursor = 0; hm_dns_pairs_next(index, service, &cursor, &name);) {
         hm_dns_rebuild_queue_add(&dns->composer.queue,
@@ -107,7 +107,7 @@ static void queue_all_names(struct hm_dns *dns)
 
 static bool has_answers(const struct hm_dns *dns)
 {
-    return dns->complete || dns->follow_catalog->stale;
+    return dns->complete || dns->catalog_sync->stale;
 }
 
 static bool look_at_filling(struct hm_dns *dns);
@@ -116,7 +116,7 @@ static bool look_at_filling(struct hm_dns *dns);
  * as fully submitted. */
 static void compose_some(struct hm_dns *dns)
 {
-    struct hm_dns_follow_catalog *follow = dns->follow_catalog;
+    struct hm_dns_catalog_sync *follow = dns->catalog_sync;
     if (!hm_dns_synthesis_continue(&dns->composer, &follow->slice)) {
         return;
     }
@@ -145,7 +145,7 @@ void hm_dns_catalog_sync_free_map(struct hm_dns *dns, struct hm_dns_map *map)
 /* Activates the new map and frees the old map. */
 static void use_filled(struct hm_dns *dns)
 {
-    struct hm_dns_follow_catalog *follow = dns->follow_catalog;
+    struct hm_dns_catalog_sync *follow = dns->catalog_sync;
     struct hm_dns_map *old = dns->map;
     bool first = follow->filling.complete && !follow->answers;
     dns->map = follow->filling.map;
@@ -172,7 +172,7 @@ static void use_filled(struct hm_dns *dns)
  * writer calls on_written when it finishes. */
 static bool look_at_filling(struct hm_dns *dns)
 {
-    struct hm_dns_follow_catalog *follow = dns->follow_catalog;
+    struct hm_dns_catalog_sync *follow = dns->catalog_sync;
     if (follow->filling.map && follow->filling.composed &&
         hm_dns_writer_wait(dns->composer.writer, follow->filling.order, 0)) {
         use_filled(dns);
@@ -188,15 +188,15 @@ bool hm_dns_catalog_sync_serves(struct hm_dns *dns)
 
 bool hm_dns_catalog_sync_fills(const struct hm_dns *dns)
 {
-    return dns->follow_catalog->filling.map != NULL;
+    return dns->catalog_sync->filling.map != NULL;
 }
 
 /* Starts a new map for the current zones, which replaces the old one as soon as it is filled.
  * Before the catalog is complete, all zones in it answer SERVFAIL, unless there is stored data. A
  * map that is still being filled is dropped. */
-static void rebuild(struct hm_dns *dns)
+static void rebuild_map(struct hm_dns *dns)
 {
-    struct hm_dns_follow_catalog *follow = dns->follow_catalog;
+    struct hm_dns_catalog_sync *follow = dns->catalog_sync;
     if (!look_at_filling(dns)) {
         hm_dns_writer_free_map(dns->composer.writer, follow->filling.map);
     }
@@ -216,22 +216,22 @@ static void rebuild(struct hm_dns *dns)
     compose_some(dns);
 }
 
-void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool anew)
+void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool from_scratch)
 {
     bool changed =
         hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0});
     changed = hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0}) ||
               changed;
     changed = (has_answers(dns) && hm_dns_synthesis_delegates(&dns->composer)) || changed;
-    if (changed || anew) {
-        rebuild(dns);
+    if (changed || from_scratch) {
+        rebuild_map(dns);
     }
 }
 
 static void update_all(struct hm_dns *dns)
 {
     dns->complete = true;
-    dns->follow_catalog->stale = false;
+    dns->catalog_sync->stale = false;
     hm_dns_catalog_sync_zones(dns, true);
 }
 
@@ -239,12 +239,12 @@ static void update_all(struct hm_dns *dns)
  * yet, so it is trusted only after EMPTY_BELIEF_MS. */
 static bool is_complete(const struct hm_dns *dns, hm_ms now)
 {
-    bool told = dns->follow_catalog->told_at != 0;
+    bool reported = dns->catalog_sync->reported_at != 0;
     bool has_state = hm_module_has_state(dns->ctx);
-    if (dns->follow_catalog->ended || hm_module_state_as_of(dns->ctx)) {
+    if (dns->catalog_sync->ended || hm_module_state_as_of(dns->ctx)) {
         return false;
     }
-    return told && (has_state || now - dns->follow_catalog->told_at >= EMPTY_BELIEF_MS);
+    return reported && (has_state || now - dns->catalog_sync->reported_at >= EMPTY_BELIEF_MS);
 }
 
 /* Updates the composer's inputs after a record has changed. */
@@ -252,7 +252,7 @@ static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, stru
 {
     bool file = false;
     if (hm_name_is(scope, HM_DNS_SCOPE_RECORDS)) {
-        (void)hm_dns_own_tail(key, &file);
+        (void)hm_dns_static_tail(key, &file);
     }
     /* The committed settings may now match the configuration. */
     if (file && hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), hm_dns_key_zone(key))) {
@@ -273,10 +273,10 @@ static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, stru
  * negative or stale answers. */
 static void stop_answering(struct hm_dns *dns)
 {
-    dns->follow_catalog->ended = true;
+    dns->catalog_sync->ended = true;
     dns->complete = false;
-    dns->follow_catalog->stale = false;
-    rebuild(dns);
+    dns->catalog_sync->stale = false;
+    rebuild_map(dns);
     hm_module_log(dns->ctx, HM_LOG_WARN, "stopped serving zones",
                   "reason=\"this node is fenced, or has lost its role\" answers=SERVFAIL");
 }
@@ -287,13 +287,13 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
     if (note->kind == HM_CHANGE_INVALIDATED) {
         stop_answering(dns);
     } else if (note->kind == HM_CHANGE_ALL && hm_module_state_as_of(ctx)) {
-        dns->follow_catalog->stale = true;
+        dns->catalog_sync->stale = true;
         hm_dns_catalog_sync_zones(dns, true);
     } else if (note->kind == HM_CHANGE_ALL) {
-        dns->follow_catalog->told_at = hm_module_now(ctx);
-        dns->follow_catalog->complete_at = 0;
-        dns->follow_catalog->ended = false;
-        if (dns->complete || is_complete(dns, dns->follow_catalog->told_at)) {
+        dns->catalog_sync->reported_at = hm_module_now(ctx);
+        dns->catalog_sync->complete_at = 0;
+        dns->catalog_sync->ended = false;
+        if (dns->complete || is_complete(dns, dns->catalog_sync->reported_at)) {
             update_all(dns);
         }
     }
@@ -318,7 +318,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
     } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
         const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, zone);
         if (named) {
-            hm_dns_failover_index_name(&dns->follow_catalog->failover_names, hm_module_records(ctx),
+            hm_dns_failover_index_name(&dns->catalog_sync->failover_names, hm_module_records(ctx),
                                        named->name, hm_dns_key_tail(note->key));
         }
     } else if (note->kind == HM_CHANGE_RECORD) {
@@ -329,7 +329,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
         queue_failover_names(dns, &note->name);
     }
     if (!is_others && hm_dns_synthesis_follow(&dns->composer, note)) {
-        rebuild(dns);
+        rebuild_map(dns);
     }
     dns->serial = hm_dns_cluster_serial(ctx);
     compose_some(dns);
@@ -344,7 +344,7 @@ static void configure_map(struct hm_dns *dns)
         dns->composer = (struct hm_dns_synthesis){
             .dns = dns, .writer = hm_dns_writer_new(), .view = hm_dns_cluster_view(dns->ctx)};
         dns->composer.view.own = hm_dns_failover_records;
-        rebuild(dns);
+        rebuild_map(dns);
     }
 }
 
@@ -382,13 +382,13 @@ static enum hm_status start_writer(struct hm_dns *dns, struct hm_buf *)
 static hm_ms follow_deadline(const struct hm_dns *dns)
 {
     bool composes = dns->composer.has_room && !hm_dns_rebuild_queue_is_empty(&dns->composer.queue);
-    return composes ? 0 : dns->complete ? HM_NEVER : dns->follow_catalog->complete_at;
+    return composes ? 0 : dns->complete ? HM_NEVER : dns->catalog_sync->complete_at;
 }
 
 static void go_on(struct hm_dns *dns, hm_ms now)
 {
-    if (!dns->complete && now >= dns->follow_catalog->complete_at) {
-        dns->follow_catalog->complete_at = now + COMPLETE_CHECK_MS;
+    if (!dns->complete && now >= dns->catalog_sync->complete_at) {
+        dns->catalog_sync->complete_at = now + COMPLETE_CHECK_MS;
         if (is_complete(dns, now)) {
             update_all(dns);
             return;
@@ -397,7 +397,7 @@ static void go_on(struct hm_dns *dns, hm_ms now)
     compose_some(dns);
 }
 
-static void zone_fact(struct hm_module_ctx *ctx, const struct hm_dns_named *zone)
+static void report_zone_status(struct hm_module_ctx *ctx, const struct hm_dns_named *zone)
 {
     char key[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.zone."];
     HM_LOCAL(hm_buf, text);
@@ -421,13 +421,13 @@ static size_t count_unhealthy(const struct hm_dns *dns)
     return unhealthy;
 }
 
-static void tell_facts(struct hm_dns *dns)
+static void report_status_fields(struct hm_dns *dns)
 {
     hm_module_status_field(dns->ctx, "dns.complete", "%s",
-                           dns->follow_catalog->stale     ? "no: stale"
-                           : dns->follow_catalog->answers ? "yes"
-                           : dns->follow_catalog->ended   ? "no: fenced"
-                                                          : "no");
+                           dns->catalog_sync->stale     ? "no: stale"
+                           : dns->catalog_sync->answers ? "yes"
+                           : dns->catalog_sync->ended   ? "no: fenced"
+                                                        : "no");
     if (hm_dns_catalog_sync_fills(dns) || !hm_dns_rebuild_queue_is_empty(&dns->composer.queue)) {
         hm_module_status_field(dns->ctx, "dns.behind",
                                "still applying the latest changes to the zones");
@@ -439,7 +439,7 @@ static void tell_facts(struct hm_dns *dns)
         if (hm_dns_zone_is_quiet(&dns->zones, &dns->zones.items[i])) {
             quiet++;
         } else {
-            zone_fact(dns->ctx, &dns->zones.items[i]);
+            report_zone_status(dns->ctx, &dns->zones.items[i]);
         }
     }
     if (quiet) {
@@ -451,7 +451,7 @@ static void tell_facts(struct hm_dns *dns)
 
 static void end_map(struct hm_dns *dns)
 {
-    struct hm_dns_map *maps[] = {dns->map, dns->follow_catalog->filling.map};
+    struct hm_dns_map *maps[] = {dns->map, dns->catalog_sync->filling.map};
     hm_dns_writer_free(dns->composer.writer);
     dns->composer.writer = NULL;
     for (size_t i = 0; i < HM_COUNT(maps); i++) {
@@ -462,16 +462,16 @@ static void end_map(struct hm_dns *dns)
     hm_dns_synthesis_fini(&dns->composer);
     hm_dns_targets_fini(&dns->proxies);
     hm_dns_pairs_fini(&dns->vhosts);
-    hm_dns_pairs_fini(&dns->follow_catalog->failover_names);
+    hm_dns_pairs_fini(&dns->catalog_sync->failover_names);
 }
 
-const struct hm_dns_subsystem hm_dns_part_follow_catalog = {
-    .keeps = HM_DNS_KEEPS(follow_catalog),
+const struct hm_dns_subsystem hm_dns_subsystem_catalog_sync = {
+    .keeps = HM_DNS_STATE(catalog_sync),
     .configured = configure_map,
     .start = start_writer,
     .changed = follow_change,
     .tick = go_on,
     .deadline = follow_deadline,
-    .status = tell_facts,
+    .status = report_status_fields,
     .fini = end_map,
 };

@@ -9,9 +9,9 @@ bool hm_dns_catalog_sync_serves(struct hm_dns *dns);
 /* Returns true while a replacement for the active map is being filled. */
 bool hm_dns_catalog_sync_fills(const struct hm_dns *dns);
 
-/* Applies changed zone settings, whether committed or configured. If `anew` is set, rebuilds the
- * map even if nothing changed. */
-void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool anew);
+/* Applies changed zone settings, whether committed or configured. If `from_scratch` is set,
+ * rebuilds the map even if nothing changed. */
+void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool from_scratch);
 
 /* Frees a map that belongs to the node's thread and has no remaining readers. */
 void hm_dns_catalog_sync_free_map(struct hm_dns *dns, struct hm_dns_map *map);

@@ -33,7 +33,7 @@ struct hm_name hm_dns_host_of(const struct hm_module_instance *instance)
     return hm_name_of(text);
 }
 
-void hm_dns_see_instance(void *context, const struct hm_module_instance *instance)
+void hm_dns_collect_instance(void *context, const struct hm_module_instance *instance)
 {
     hm_dns_targets_add_instance(context, &(struct hm_dns_instance){
                                              .host = hm_dns_host_of(instance),
@@ -48,14 +48,15 @@ void hm_dns_see_instance(void *context, const struct hm_module_instance *instanc
                                          });
 }
 
-static bool see_service(void *context, const struct hm_name *name, struct hm_dns_targets *out)
+static bool collect_service(void *context, const struct hm_name *name, struct hm_dns_targets *out)
 {
     const struct hm_module_ctx *ctx = context;
-    hm_module_instances(ctx, name, hm_dns_see_instance, out);
+    hm_module_instances(ctx, name, hm_dns_collect_instance, out);
     return out->instance_count > 0;
 }
 
-void hm_dns_see_host(const struct hm_module_host *host, bool is_reached, struct hm_dns_targets *out)
+void hm_dns_collect_host(const struct hm_module_host *host, bool is_reached,
+                         struct hm_dns_targets *out)
 {
     for (uint32_t i = 0; i < host->address_count; i++) {
         hm_dns_targets_add_address(out, &host->addresses[i], false);
@@ -78,13 +79,13 @@ bool hm_dns_host_is_shown(const struct hm_module_host *host, struct hm_dns_targe
            hm_dns_targets_keep_shown(services, shown);
 }
 
-static bool see_host(void *context, const struct hm_name *name, struct hm_dns_targets *out)
+static bool collect_host(void *context, const struct hm_name *name, struct hm_dns_targets *out)
 {
     const struct hm_module_ctx *ctx = context;
     struct hm_module_host host;
     bool there = hm_module_find_host(ctx, name, &host);
     if (there) {
-        hm_dns_see_host(&host, hm_module_reaches(ctx, host.addr), out);
+        hm_dns_collect_host(&host, hm_module_reaches(ctx, host.addr), out);
     }
     return there;
 }
@@ -95,7 +96,7 @@ static bool shows_host(void *context, const struct hm_name *name,
     const struct hm_module_ctx *ctx = context;
     struct hm_module_host host;
     HM_LOCAL(hm_dns_targets, services);
-    hm_module_host_instances(ctx, name, hm_dns_see_instance, &services);
+    hm_module_host_instances(ctx, name, hm_dns_collect_instance, &services);
     return hm_module_find_host(ctx, name, &host) && hm_dns_host_is_shown(&host, &services, shown);
 }
 
@@ -259,29 +260,29 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     return true;
 }
 
-static bool see_vhost(void *context, const char *name, struct hm_name *service,
-                      struct hm_dns_targets *out)
+static bool collect_vhost(void *context, const char *name, struct hm_name *service,
+                          struct hm_dns_targets *out)
 {
     struct hm_dns_view view = hm_dns_cluster_view(context);
     return hm_dns_cluster_vhost(context, &view, name, service, out);
 }
 
-static bool read_own(const struct hm_module_ctx *ctx, struct hm_bytes key, struct hm_arena *arena,
-                     struct hm_dns_own *out)
+static bool read_static(const struct hm_module_ctx *ctx, struct hm_bytes key,
+                        struct hm_arena *arena, struct hm_dns_static *out)
 {
     const struct hm_module_record *record =
         hm_dns_record_find(hm_module_records(ctx), HM_DNS_SCOPE_RECORDS, key);
-    return record && hm_dns_own_read(record->value, arena, out);
+    return record && hm_dns_static_read(record->value, arena, out);
 }
 
 /* Finds the static records at a name. The order of precedence is roles, the configuration,
  * then records added by command. NS records at the apex are merged from all sources. */
-static bool see_added(void *context, const char *zone, const char *name, struct hm_arena *arena,
-                      struct hm_dns_own *out)
+static bool collect_added(void *context, const char *zone, const char *name, struct hm_arena *arena,
+                          struct hm_dns_static *out)
 {
-    static const char *const marks[] = {HM_DNS_OWN_FILE, ""};
-    char within[HM_DNS_NAME_TEXT_BYTES + sizeof HM_DNS_OWN_FILE];
-    struct hm_dns_own added;
+    static const char *const marks[] = {HM_DNS_STATIC_FILE, ""};
+    char within[HM_DNS_NAME_TEXT_BYTES + sizeof HM_DNS_STATIC_FILE];
+    struct hm_dns_static added;
     struct hm_dns_role_record published;
     bool found = hm_dns_role_record_find(hm_module_records(context), zone, hm_bytes_of_text(name),
                                          &published);
@@ -291,16 +292,16 @@ static bool see_added(void *context, const char *zone, const char *name, struct 
     for (size_t i = 0; i < HM_COUNT(marks); i++) {
         snprintf(within, sizeof within, "%s%s", name, marks[i]);
         struct hm_bytes key = hm_dns_zone_key(arena, zone, hm_bytes_of_text(within));
-        if (!read_own(context, key, arena, found ? &added : out)) {
+        if (!read_static(context, key, arena, found ? &added : out)) {
             continue;
         }
-        const struct hm_dns_own_set *from = found ? hm_dns_own_find(&added, HM_DNS_NS) : NULL;
-        const struct hm_dns_own_set *to = from ? hm_dns_own_find(out, HM_DNS_NS) : NULL;
+        const struct hm_dns_static_set *from = found ? hm_dns_static_find(&added, HM_DNS_NS) : NULL;
+        const struct hm_dns_static_set *to = from ? hm_dns_static_find(out, HM_DNS_NS) : NULL;
         for (uint32_t k = 0; to && strcmp(name, "@") == 0 && k < from->count; k++) {
-            (void)hm_dns_own_add(out, arena, HM_DNS_NS, to->ttl, from->rdata[k]);
+            (void)hm_dns_static_add(out, arena, HM_DNS_NS, to->ttl, from->rdata[k]);
         }
         if (found) {
-            hm_dns_own_merge(out, &added);
+            hm_dns_static_merge(out, &added);
         }
         found = true;
     }
@@ -308,24 +309,24 @@ static bool see_added(void *context, const char *zone, const char *name, struct 
 }
 
 /* Merges the static records at a name with the zone file's records, in order of precedence. */
-static bool see_own(void *context, const char *zone, const char *name, struct hm_arena *arena,
-                    struct hm_dns_own *out)
+static bool collect_static(void *context, const char *zone, const char *name,
+                           struct hm_arena *arena, struct hm_dns_static *out)
 {
     const struct hm_records *records = hm_module_records(context);
     struct hm_bytes value;
-    struct hm_dns_own filed;
+    struct hm_dns_static filed;
     enum hm_dns_file_order order = hm_dns_file_option_of(records, zone).order;
-    bool added = order != HM_DNS_FILE_ALONE && see_added(context, zone, name, arena, out);
+    bool added = order != HM_DNS_FILE_ALONE && collect_added(context, zone, name, arena, out);
     if (!hm_dns_blocks_find(records, zone, hm_bytes_of_text(name), &value) ||
-        !hm_dns_own_read(value, arena, &filed)) {
+        !hm_dns_static_read(value, arena, &filed)) {
         return added;
     }
     if (added && (order == HM_DNS_FILE_LAST || out->has_role_addresses)) {
-        hm_dns_own_merge(out, &filed);
+        hm_dns_static_merge(out, &filed);
         return true;
     }
     if (added) {
-        hm_dns_own_merge(&filed, out);
+        hm_dns_static_merge(&filed, out);
     }
     *out = filed;
     return true;
@@ -333,7 +334,8 @@ static bool see_own(void *context, const char *zone, const char *name, struct hm
 
 struct hm_dns_view hm_dns_cluster_view(struct hm_module_ctx *ctx)
 {
-    return (struct hm_dns_view){ctx, see_service, see_host, see_vhost, see_own, shows_host};
+    return (struct hm_dns_view){ctx,           collect_service, collect_host,
+                                collect_vhost, collect_static,  shows_host};
 }
 
 static bool has_service(const struct hm_dns_view *view, const struct hm_dns_shown_tags *shown,

@@ -11,12 +11,12 @@ struct hm_dns_view hm_dns_cluster_view(struct hm_module_ctx *ctx);
  * name derived from the address if the instance has a separate address. */
 struct hm_name hm_dns_host_of(const struct hm_module_instance *instance);
 /* Helper for view callbacks. Adds an instance to `out`, a struct hm_dns_targets. */
-void hm_dns_see_instance(void *out, const struct hm_module_instance *instance);
+void hm_dns_collect_instance(void *out, const struct hm_module_instance *instance);
 /* Adds a host's tags and configured addresses to `out`. If the host has no configured address
  * and `is_reached` is set, adds its member address. Also applies to failed hosts that the
  * removal brake retains, because their SRV records need an address. */
-void hm_dns_see_host(const struct hm_module_host *host, bool is_reached,
-                     struct hm_dns_targets *out);
+void hm_dns_collect_host(const struct hm_module_host *host, bool is_reached,
+                         struct hm_dns_targets *out);
 /* Returns true if the host or any of its instances has a tag in `shown`. May remove the
  * instances without such a tag from `services`. */
 bool hm_dns_host_is_shown(const struct hm_module_host *host, struct hm_dns_targets *services,

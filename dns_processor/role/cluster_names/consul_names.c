@@ -4,7 +4,7 @@
 
 /* Returns true if all live servers of the zone enable Consul names. Failed servers cannot block
  * this, because they may never return. */
-static bool all_say_so(const struct hm_records *records, const char *zone)
+static bool all_servers_enable(const struct hm_records *records, const char *zone)
 {
     HM_LOCAL(hm_arena, arena);
     size_t count;
@@ -30,7 +30,7 @@ bool hm_dns_consul_look(struct hm_dns_zones *zones, const struct hm_records *rec
     struct hm_dns_named *first = name.size ? hm_dns_zones_find(zones, name) : zones->items;
     size_t count = name.size ? first != NULL : zones->count;
     HM_EACH(first, count, zone) {
-        bool consul = some && all_say_so(records, zone->name);
+        bool consul = some && all_servers_enable(records, zone->name);
         changed = changed || consul != zone->consul;
         zone->consul = consul;
     }

@@ -55,7 +55,7 @@ void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zon
  * so it needs generated records only if this node also has a parent zone. */
 static bool is_composed(const struct hm_dns_build *build, const struct hm_dns_forward *forward)
 {
-    return !forward->config.copied || build->founded[hm_dns_zone_place(forward->zone)].above;
+    return !forward->config.copied || build->founded[hm_dns_zone_index(forward->zone)].above;
 }
 
 static void add_name(struct hm_dns_synthesis *composer, struct hm_bytes name)
@@ -72,11 +72,12 @@ void hm_dns_synthesis_add(struct hm_dns_synthesis *composer, enum hm_dns_subject
 }
 
 /* Queues the name of a static record, given the tail of its key. */
-static void add_own(struct hm_dns_synthesis *composer, const char *zone, struct hm_bytes within)
+static void queue_static_name(struct hm_dns_synthesis *composer, const char *zone,
+                              struct hm_bytes within)
 {
     char text[2 * HM_DNS_NAME_TEXT_BYTES];
     bool file;
-    within = hm_dns_own_tail(within, &file);
+    within = hm_dns_static_tail(within, &file);
     bool is_apex = hm_bytes_equal(within, hm_bytes_of_text("@"));
     int size = is_apex ? snprintf(text, sizeof text, "%s", zone)
                        : snprintf(text, sizeof text, "%.*s.%s", HM_TEXT(within), zone);
@@ -87,7 +88,7 @@ static void add_own(struct hm_dns_synthesis *composer, const char *zone, struct 
 
 /* Queues all names of a zone that have static records or records of a role, or appear in its
  * zone file. */
-static void add_all_own(struct hm_dns_synthesis *composer, const char *zone)
+static void queue_static_names(struct hm_dns_synthesis *composer, const char *zone)
 {
     const struct hm_records *records = hm_module_records(composer->dns->ctx);
     struct hm_dns_walk added = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, zone);
@@ -97,14 +98,14 @@ static void add_all_own(struct hm_dns_synthesis *composer, const char *zone)
     struct hm_bytes within, value;
     hm_dns_role_walk_begin(&roles, records, zone, (struct hm_bytes){0});
     while (hm_dns_role_walk_next(&roles, &published)) {
-        add_own(composer, zone, published.name);
+        queue_static_name(composer, zone, published.name);
     }
     while (hm_dns_walk_next(&added, &within)) {
-        add_own(composer, zone, within);
+        queue_static_name(composer, zone, within);
     }
     hm_dns_blocks_walk_begin(&filed, records, zone);
     while (hm_dns_blocks_walk_next(&filed, &within, &value)) {
-        add_own(composer, zone, within);
+        queue_static_name(composer, zone, within);
     }
 }
 
@@ -118,9 +119,9 @@ static void add_reverse(struct hm_dns_synthesis *composer, struct hm_bytes key)
         struct hm_bytes within;
         const char *text = HM_DNS_NAME_TEXT(zone);
         if (!key.size) {
-            add_all_own(composer, text);
+            queue_static_names(composer, text);
         } else if (hm_dns_zone_tail(key, text, &within)) {
-            add_own(composer, text, within);
+            queue_static_name(composer, text, within);
         }
     }
 }
@@ -191,7 +192,7 @@ void hm_dns_synthesis_add_others(struct hm_dns_synthesis *composer)
     add_vhosts(composer);
     for (size_t i = 0; i < zones.count; i++) {
         if (is_composed(composer->build, &composer->build->forward[i])) {
-            add_all_own(composer, zones.items[i].name);
+            queue_static_names(composer, zones.items[i].name);
         }
     }
     add_reverse(composer, (struct hm_bytes){0});
@@ -287,7 +288,7 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_RECORDS)) {
         const struct hm_dns_named *zone = hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
         if (zone) {
-            add_own(composer, zone->name, hm_dns_key_tail(note->key));
+            queue_static_name(composer, zone->name, hm_dns_key_tail(note->key));
         }
         add_reverse(composer, note->key);
         differs = hm_dns_delegations_differ(&composer->delegations, &zones, ctx, note->key);
@@ -298,7 +299,7 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_
     } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
         const struct hm_dns_named *zone = hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
         if (zone) {
-            add_own(composer, zone->name, hm_dns_key_tail(note->key));
+            queue_static_name(composer, zone->name, hm_dns_key_tail(note->key));
         }
     } else if (hm_dns_vhost_address_changed(hm_module_records(ctx), note)) {
         add_vhosts(composer);

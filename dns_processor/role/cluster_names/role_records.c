@@ -76,14 +76,14 @@ bool hm_dns_role_record_find(const struct hm_records *records, const char *zone,
 }
 
 void hm_dns_role_record_sets(const struct hm_dns_addresses *addresses, struct hm_arena *arena,
-                             struct hm_dns_own *out)
+                             struct hm_dns_static *out)
 {
     out->count = 0;
     out->has_role_addresses = true;
     HM_EACH(addresses->items, addresses->count, addr) {
         struct hm_bytes rdata = {addr->ip, hm_addr_ip_bytes(addr)};
-        (void)hm_dns_own_add(out, arena, addr->family == 4 ? HM_DNS_A : HM_DNS_AAAA,
-                             addresses->ttl_s, hm_arena_copy(arena, rdata));
+        (void)hm_dns_static_add(out, arena, addr->family == 4 ? HM_DNS_A : HM_DNS_AAAA,
+                                addresses->ttl_s, hm_arena_copy(arena, rdata));
     }
 }
 
@@ -184,10 +184,11 @@ static bool is_alternative(struct hm_bytes candidate, struct hm_bytes name)
 
 /* Returns true if the answer already points to the alternative, judged by the first address of each
  * type. */
-static bool has_same_addresses(struct hm_dns_own *answer, const struct hm_dns_own *alternative)
+static bool has_same_addresses(struct hm_dns_static *answer,
+                               const struct hm_dns_static *alternative)
 {
     HM_EACH(alternative->sets, alternative->count, set) {
-        const struct hm_dns_own_set *current = hm_dns_own_find(answer, set->type);
+        const struct hm_dns_static_set *current = hm_dns_static_find(answer, set->type);
         if (!current || !hm_bytes_equal(current->rdata[0], set->rdata[0])) {
             return false;
         }
@@ -199,14 +200,14 @@ static bool has_same_addresses(struct hm_dns_own *answer, const struct hm_dns_ow
  * the role has already selected an alternative. */
 static void fail_over(const struct hm_records *records, const char *zone,
                       const struct hm_dns_role_record *record, struct hm_arena *arena,
-                      struct hm_dns_own *answer)
+                      struct hm_dns_static *answer)
 {
     struct hm_dns_walk walk = walk_role(records, &record->role, zone, hm_bytes_of_text("_"));
-    struct hm_dns_own first = {.count = 0};
+    struct hm_dns_static first = {.count = 0};
     const struct hm_module_record *at;
     for (struct hm_bytes name; (at = hm_dns_walk_next(&walk, &name)) && name.data[0] == '_';) {
         struct hm_dns_role_record alternative;
-        struct hm_dns_own sets;
+        struct hm_dns_static sets;
         if (!is_alternative(name, record->name) || !read_record(at, &record->role, &alternative)) {
             continue;
         }
@@ -217,13 +218,13 @@ static void fail_over(const struct hm_records *records, const char *zone,
         first = first.count ? first : sets;
     }
     if (first.count) {
-        hm_dns_own_merge(&first, answer);
+        hm_dns_static_merge(&first, answer);
         *answer = first;
     }
 }
 
 bool hm_dns_failover_records(void *context, const char *zone, const char *name,
-                             struct hm_arena *arena, struct hm_dns_own *out)
+                             struct hm_arena *arena, struct hm_dns_static *out)
 {
     const struct hm_records *records = hm_module_records(context);
     struct hm_dns_role_record record;

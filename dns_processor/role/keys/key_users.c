@@ -11,13 +11,13 @@
 #include <string.h>
 
 struct hm_dns_key_users {
-    struct hm_buf told; /* "ZONE SETTING KEY", a line for each missing key that was logged */
+    struct hm_buf reported; /* "ZONE SETTING KEY", a line for each missing key that was logged */
 };
 
 /* ---- finding the references ---- */
 
-static void tell_updaters(struct hm_bytes value, struct hm_dns_key_user *user,
-                          void (*take)(void *, const struct hm_dns_key_user *), void *context)
+static void report_updaters(struct hm_bytes value, struct hm_dns_key_user *user,
+                            void (*take)(void *, const struct hm_dns_key_user *), void *context)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_grants grants = {0};
@@ -32,8 +32,8 @@ static void tell_updaters(struct hm_bytes value, struct hm_dns_key_user *user,
 }
 
 /* Passes a key to `take`, unless `key` is empty because the setting has no key. */
-static void take_key(const struct hm_dns_name *key, struct hm_dns_key_user *user,
-                     void (*take)(void *, const struct hm_dns_key_user *), void *context)
+static void visit_key(const struct hm_dns_name *key, struct hm_dns_key_user *user,
+                      void (*take)(void *, const struct hm_dns_key_user *), void *context)
 {
     if (key->size) {
         hm_dns_name_format(key, user->key);
@@ -64,18 +64,18 @@ void hm_dns_key_users(const struct hm_records *records,
         struct hm_dns_primaries primaries;
         if (hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_UPDATE))) {
             user.setting = HM_DNS_OPTION_UPDATE;
-            tell_updaters(at->value, &user, take, context);
+            report_updaters(at->value, &user, take, context);
         } else if (hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_TRANSFER)) &&
                    hm_dns_secondaries_read(at->value, more_keys(records, at->key), &secondaries)) {
             user.setting = HM_DNS_OPTION_TRANSFER;
             for (size_t j = 0; j < secondaries.key_count; j++) {
-                take_key(&secondaries.keys[j], &user, take, context);
+                visit_key(&secondaries.keys[j], &user, take, context);
             }
             hm_dns_secondaries_fini(&secondaries);
         } else if (hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_SECONDARY)) &&
                    hm_dns_primaries_read(at->value, &primaries)) {
             user.setting = HM_DNS_OPTION_SECONDARY;
-            take_key(&primaries.key, &user, take, context);
+            visit_key(&primaries.key, &user, take, context);
         }
     }
 }
@@ -96,14 +96,14 @@ struct look {
 static void note_missing(void *context, const struct hm_dns_key_user *user)
 {
     struct look *look = context;
-    struct hm_buf *told = &look->dns->key_users->told;
+    struct hm_buf *reported = &look->dns->key_users->reported;
     size_t start = look->found.size;
     if (!is_missing(look->dns, user)) {
         return;
     }
     hm_buf_printf(&look->found, "%.*s %s %s\n", HM_TEXT(user->zone), user->setting, user->key);
-    if (!told->size ||
-        !memmem(told->data, told->size, look->found.data + start, look->found.size - start)) {
+    if (!reported->size || !memmem(reported->data, reported->size, look->found.data + start,
+                                   look->found.size - start)) {
         hm_module_log(look->dns->ctx, HM_LOG_WARN, "key missing",
                       "zone=%.*s setting=%s key=%s reason=\"messages signed with this key are "
                       "refused until you run hivemind dns key add %s\"",
@@ -111,7 +111,7 @@ static void note_missing(void *context, const struct hm_dns_key_user *user)
     }
 }
 
-static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     struct look look = {.dns = dns};
     if (!dns->complete ||
@@ -120,11 +120,11 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
         return;
     }
     hm_dns_key_users(hm_module_records(dns->ctx), note_missing, &look);
-    hm_buf_fini(&dns->key_users->told);
-    dns->key_users->told = look.found;
+    hm_buf_fini(&dns->key_users->reported);
+    dns->key_users->reported = look.found;
 }
 
-static void tell_missing(void *context, const struct hm_dns_key_user *user)
+static void report_missing(void *context, const struct hm_dns_key_user *user)
 {
     struct hm_dns *dns = context;
     HM_LOCAL(hm_buf, key);
@@ -135,21 +135,21 @@ static void tell_missing(void *context, const struct hm_dns_key_user *user)
     }
 }
 
-static void tell_status(struct hm_dns *dns)
+static void report_status(struct hm_dns *dns)
 {
     if (dns->complete) {
-        hm_dns_key_users(hm_module_records(dns->ctx), tell_missing, dns);
+        hm_dns_key_users(hm_module_records(dns->ctx), report_missing, dns);
     }
 }
 
 static void end_look(struct hm_dns *dns)
 {
-    hm_buf_fini(&dns->key_users->told);
+    hm_buf_fini(&dns->key_users->reported);
 }
 
-const struct hm_dns_subsystem hm_dns_part_key_users = {
-    .keeps = HM_DNS_KEEPS(key_users),
-    .changed = see_change,
-    .status = tell_status,
+const struct hm_dns_subsystem hm_dns_subsystem_key_users = {
+    .keeps = HM_DNS_STATE(key_users),
+    .changed = on_change,
+    .status = report_status,
     .fini = end_look,
 };

@@ -64,8 +64,8 @@ bool hm_dns_keys_replaces(const struct hm_dns *dns, const struct hm_module_recor
 
 /* Encrypts a value. The record key is authenticated as associated data, so that a member with
  * write access cannot swap encrypted values between records. */
-static struct hm_bytes seal(const struct hm_dns *dns, struct hm_bytes key, struct hm_bytes bytes,
-                            struct hm_arena *arena)
+static struct hm_bytes seal_value(const struct hm_dns *dns, struct hm_bytes key,
+                                  struct hm_bytes bytes, struct hm_arena *arena)
 {
     HM_ASSERT(dns->sealed_keys->secret.is_ready && bytes.size <= HM_DNS_KEY_BYTES_MAX);
     uint8_t *value = hm_arena_alloc(arena, HEAD_BYTES + bytes.size + MAC_BYTES, 1);
@@ -83,7 +83,7 @@ void hm_dns_keys_change(const struct hm_dns *dns, const char *kind, struct hm_by
                         struct hm_module_write *write)
 {
     struct hm_bytes key = hm_dns_zone_key(arena, kind, name);
-    struct hm_bytes value = bytes.size ? seal(dns, key, bytes, arena) : bytes;
+    struct hm_bytes value = bytes.size ? seal_value(dns, key, bytes, arena) : bytes;
     hm_dns_write_if_same(write, hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS,
                          hm_bytes_of_text(HM_SHARED_SECRET_RECORD));
     write->conditions[write->conditions_count++] =
@@ -141,7 +141,7 @@ static void init_keys(struct hm_dns *dns)
     static const struct hm_shared_secret_kind kind = {.role = HM_DNS_ROLE,
                                                       .scope = HM_DNS_SCOPE_KEYS,
                                                       .exposure = HM_EXPOSED HM_DNS_ROLE,
-                                                      .number = HM_DNS_ASK_SECRET,
+                                                      .number = HM_DNS_REQUEST_SECRET,
                                                       .fingerprint = hash_secret,
                                                       .misses = misses_key};
     dns->sealed_keys->secret.kind = &kind;
@@ -153,7 +153,7 @@ static enum hm_status start_keys(struct hm_dns *dns, struct hm_buf *)
     return HM_OK;
 }
 
-static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     hm_shared_secret_change(&dns->sealed_keys->secret, note);
 }
@@ -167,17 +167,17 @@ static void look_for_secret(struct hm_dns *dns, hm_ms now)
     }
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    return hm_shared_secret_asked(&dns->sealed_keys->secret, dns->ctx, question);
+    return hm_shared_secret_on_request(&dns->sealed_keys->secret, dns->ctx, request);
 }
 
-static bool see_answer(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply)
+static bool on_reply(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply)
 {
     return hm_shared_secret_answered(&dns->sealed_keys->secret, dns->ctx, ask, reply);
 }
 
-static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *)
+static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *)
 {
     return hm_shared_secret_written(&dns->sealed_keys->secret, write);
 }
@@ -187,7 +187,7 @@ static hm_ms keys_deadline(const struct hm_dns *dns)
     return dns->sealed_keys->secret.look_at;
 }
 
-static void tell_status(struct hm_dns *dns)
+static void report_status(struct hm_dns *dns)
 {
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, NULL);
     if (hm_dns_walk_next(&walk, NULL) && hm_dns_walk_next(&walk, NULL)) {
@@ -217,16 +217,16 @@ static void end_keys(struct hm_dns *dns)
     sodium_memzero(dns->sealed_keys, sizeof *dns->sealed_keys);
 }
 
-const struct hm_dns_subsystem hm_dns_part_sealed_keys = {
-    .keeps = HM_DNS_KEEPS(sealed_keys),
+const struct hm_dns_subsystem hm_dns_subsystem_sealed_keys = {
+    .keeps = HM_DNS_STATE(sealed_keys),
     .init = init_keys,
     .start = start_keys,
-    .changed = see_change,
-    .asked = take_question,
-    .written = see_written,
-    .answered = see_answer,
+    .changed = on_change,
+    .requested = handle_request,
+    .written = on_written,
+    .answered = on_reply,
     .tick = look_for_secret,
     .deadline = keys_deadline,
-    .status = tell_status,
+    .status = report_status,
     .fini = end_keys,
 };

@@ -84,18 +84,19 @@ static void add_user(void *context, const struct hm_dns_key_user *user)
 }
 
 /* Validates a key change. On failure, `why` contains the reason. */
-static enum hm_status check_change(const struct hm_dns *dns, const struct hm_dns_key_ask *ask,
+static enum hm_status check_change(const struct hm_dns *dns,
+                                   const struct hm_dns_key_request *request,
                                    const struct hm_module_record *record, struct hm_buf *why)
 {
-    int size = (int)hm_min(ask->name.size, HM_DNS_NAME_MAX);
-    const char *name = (const char *)ask->name.data;
-    if (ask->action == HM_DNS_KEY_REMOVE && !record) {
+    int size = (int)hm_min(request->name.size, HM_DNS_NAME_MAX);
+    const char *name = (const char *)request->name.data;
+    if (request->action == HM_DNS_KEY_REMOVE && !record) {
         hm_buf_printf(why, "key %.*s not found. Run `hivemind dns key list` to list the keys", size,
                       name);
         return HM_NOT_FOUND;
     }
-    if (ask->action == HM_DNS_KEY_REMOVE && !ask->force) {
-        struct search search = {.key = ask->name};
+    if (request->action == HM_DNS_KEY_REMOVE && !request->force) {
+        struct search search = {.key = request->name};
         hm_dns_key_users(hm_module_records(dns->ctx), add_user, &search);
         if (search.users.size) {
             hm_buf_printf(
@@ -106,12 +107,12 @@ static enum hm_status check_change(const struct hm_dns *dns, const struct hm_dns
         hm_buf_fini(&search.users);
         return why->size ? HM_DENIED : HM_OK;
     }
-    if (ask->action == HM_DNS_KEY_ADD && record) {
+    if (request->action == HM_DNS_KEY_ADD && record) {
         hm_buf_printf(why, "key %.*s already exists. Remove it first, or use another name", size,
                       name);
         return HM_DENIED;
     }
-    if (ask->action == HM_DNS_KEY_ADD && count_keys(dns) >= HM_DNS_TSIG_KEYS_MAX) {
+    if (request->action == HM_DNS_KEY_ADD && count_keys(dns) >= HM_DNS_TSIG_KEYS_MAX) {
         hm_buf_printf(why, "cannot add the key: the limit of %u TSIG keys is reached",
                       HM_DNS_TSIG_KEYS_MAX);
         return HM_FULL;
@@ -121,27 +122,28 @@ static enum hm_status check_change(const struct hm_dns *dns, const struct hm_dns
 
 /* Makes the stored form of a new key, and returns its size. A random secret has the size of a MAC
  * (RFC 8945, section 8). */
-static size_t store_key(const struct hm_dns_key_ask *ask, uint8_t out[STORED_MAX])
+static size_t store_key(const struct hm_dns_key_request *request, uint8_t out[STORED_MAX])
 {
-    out[0] = ask->algorithm;
-    if (ask->secret.size == 0) {
-        size_t size = hm_dns_tsig_mac_size(ask->algorithm);
+    out[0] = request->algorithm;
+    if (request->secret.size == 0) {
+        size_t size = hm_dns_tsig_mac_size(request->algorithm);
         randombytes_buf(out + 1, size);
         return 1 + size;
     }
-    memcpy(out + 1, ask->secret.data, ask->secret.size);
-    return 1 + ask->secret.size;
+    memcpy(out + 1, request->secret.data, request->secret.size);
+    return 1 + request->secret.size;
 }
 
 /* Commits or rejects a key change. Returns false if this node cannot encrypt keys yet. */
-static bool write_change(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
+static bool write_change(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until)
 {
-    struct hm_dns_key_ask ask;
+    struct hm_dns_key_request parameters;
     HM_LOCAL(hm_buf, why);
-    (void)hm_dns_key_ask_read(question->body, NULL, &ask);
-    const struct hm_module_record *record = hm_dns_keys_find(dns, HM_DNS_KEY_KIND_TSIG, ask.name);
-    enum hm_status status = check_change(dns, &ask, record, &why);
-    if (status == HM_OK && ask.action == HM_DNS_KEY_ADD && !hm_dns_keys_ready(dns)) {
+    (void)hm_dns_key_request_read(request->body, NULL, &parameters);
+    const struct hm_module_record *record =
+        hm_dns_keys_find(dns, HM_DNS_KEY_KIND_TSIG, parameters.name);
+    enum hm_status status = check_change(dns, &parameters, record, &why);
+    if (status == HM_OK && parameters.action == HM_DNS_KEY_ADD && !hm_dns_keys_ready(dns)) {
         if (hm_module_now(dns->ctx) < until) {
             return false;
         }
@@ -155,19 +157,19 @@ static bool write_change(struct hm_dns *dns, const struct hm_role_request *quest
         uint8_t stored[STORED_MAX];
         HM_LOCAL(hm_arena, arena);
         struct hm_module_write write = hm_dns_write_new(&arena, 3);
-        size_t size = ask.action == HM_DNS_KEY_ADD ? store_key(&ask, stored) : 0;
-        hm_dns_keys_change(dns, HM_DNS_KEY_KIND_TSIG, ask.name, (struct hm_bytes){stored, size},
-                           &arena, &write);
+        size_t size = parameters.action == HM_DNS_KEY_ADD ? store_key(&parameters, stored) : 0;
+        hm_dns_keys_change(dns, HM_DNS_KEY_KIND_TSIG, parameters.name,
+                           (struct hm_bytes){stored, size}, &arena, &write);
         hm_dns_write_if(&write, HM_DNS_SCOPE_KEYS, write.changes[0].key,
                         record ? record->index : 0);
         static const struct hm_dns_written then = {
             .conflict = "the key was changed concurrently: try again",
             .check = "check the result with `hivemind dns key list`"};
-        hm_dns_reply_when_written(dns, question, &write, until, &then);
+        hm_dns_reply_when_written(dns, request, &write, until, &then);
         sodium_memzero(stored, size);
     }
     if (status != HM_OK) {
-        hm_module_reply(dns->ctx, question->token,
+        hm_module_reply(dns->ctx, request->token,
                         &(struct hm_reply){.status = status, .reason = hm_buf_view(&why)});
     }
     return true;
@@ -176,10 +178,10 @@ static bool write_change(struct hm_dns *dns, const struct hm_role_request *quest
 /* ---- listing keys ---- */
 
 /* Replies with one key and its secret, or with all keys without secrets. */
-static void tell_keys(struct hm_dns *dns, const struct hm_role_request *question,
-                      const struct hm_dns_key_ask *ask)
+static void reply_with_keys(struct hm_dns *dns, const struct hm_role_request *request,
+                            const struct hm_dns_key_request *parameters)
 {
-    bool shows = ask->action == HM_DNS_KEY_SHOW;
+    bool shows = parameters->action == HM_DNS_KEY_SHOW;
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, body);
     struct hm_dns_key_items list = {
@@ -190,7 +192,7 @@ static void tell_keys(struct hm_dns *dns, const struct hm_role_request *question
     struct hm_dns_walk walk =
         hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, HM_DNS_KEY_KIND_TSIG);
     while (list.items_count < HM_DNS_TSIG_KEYS_MAX && (record = hm_dns_walk_next(&walk, &name))) {
-        if (shows && !hm_bytes_equal(name, ask->name)) {
+        if (shows && !hm_bytes_equal(name, parameters->name)) {
             continue;
         }
         struct hm_dns_key_item *item = &list.items[list.items_count++];
@@ -205,7 +207,7 @@ static void tell_keys(struct hm_dns *dns, const struct hm_role_request *question
     hm_buf_reserve(&body, 64 + HM_DNS_NAME_TEXT_BYTES +
                               HM_DNS_TSIG_SECRET_MAX); /* no realloc leaks a copy */
     hm_dns_key_items_write(&list, &body);
-    hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+    hm_module_reply(dns->ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
     sodium_memzero(&key, sizeof key);
     sodium_memzero(body.data, shows ? body.size : 0);
 }
@@ -213,10 +215,10 @@ static void tell_keys(struct hm_dns *dns, const struct hm_role_request *question
 /* Returns the reason why the client may not read secrets, or NULL if it may. Only local root and
  * the node's user may: other DNS nodes decrypt the records themselves, and other members must
  * not obtain the secrets. */
-static const char *why_hidden(const struct hm_role_request *question)
+static const char *why_hidden(const struct hm_role_request *request)
 {
-    if (hm_id_is_none(&question->from)) {
-        return question->is_privileged
+    if (hm_id_is_none(&request->from)) {
+        return request->is_privileged
                    ? NULL
                    : "permission denied: only root or the node's user can read the "
                      "secret of a TSIG key";
@@ -224,33 +226,35 @@ static const char *why_hidden(const struct hm_role_request *question)
     return "cannot read TSIG keys on this node: run this command on a node with the dns role";
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_dns_key_ask ask;
+    struct hm_dns_key_request parameters;
     const char *hidden;
-    if (question->number != HM_DNS_ASK_KEY || !dns->complete) {
+    if (request->number != HM_DNS_REQUEST_KEY || !dns->complete) {
         return false;
     }
-    if (!hm_dns_key_ask_read(question->body, NULL, &ask) || ask.action > HM_DNS_KEY_SHOW ||
-        ask.algorithm > HM_DNS_TSIG_SHA512 || ask.secret.size > HM_DNS_TSIG_SECRET_MAX ||
-        ask.name.size >= HM_DNS_NAME_TEXT_BYTES) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed key request");
-    } else if (ask.action == HM_DNS_KEY_ADD || ask.action == HM_DNS_KEY_REMOVE) {
-        if (hm_module_may_command(dns->ctx, question)) {
-            hm_dns_reply_when_able(dns, question, hm_dns_reply_until(dns, question, ask.timeout_ms),
+    if (!hm_dns_key_request_read(request->body, NULL, &parameters) ||
+        parameters.action > HM_DNS_KEY_SHOW || parameters.algorithm > HM_DNS_TSIG_SHA512 ||
+        parameters.secret.size > HM_DNS_TSIG_SECRET_MAX ||
+        parameters.name.size >= HM_DNS_NAME_TEXT_BYTES) {
+        hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed key request");
+    } else if (parameters.action == HM_DNS_KEY_ADD || parameters.action == HM_DNS_KEY_REMOVE) {
+        if (hm_module_may_command(dns->ctx, request)) {
+            hm_dns_reply_when_able(dns, request,
+                                   hm_dns_reply_until(dns, request, parameters.timeout_ms),
                                    write_change);
         }
-    } else if (ask.action == HM_DNS_KEY_SHOW && (hidden = why_hidden(question)) != NULL) {
-        hm_dns_reply(dns, question->token, HM_DENIED, "%s", hidden);
+    } else if (parameters.action == HM_DNS_KEY_SHOW && (hidden = why_hidden(request)) != NULL) {
+        hm_dns_reply(dns, request->token, HM_DENIED, "%s", hidden);
     } else {
-        tell_keys(dns, question, &ask);
+        reply_with_keys(dns, request, &parameters);
     }
     return true;
 }
 
 /* ---- role hooks ---- */
 
-static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     if (note->kind == HM_CHANGE_ALL || hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS)) {
         replace_table(dns);
@@ -262,9 +266,9 @@ static void end_tsig(struct hm_dns *dns)
     hm_dns_tsig_keys_free(dns->tsig_key_requests->table);
 }
 
-const struct hm_dns_subsystem hm_dns_part_tsig_key_requests = {
-    .keeps = HM_DNS_KEEPS(tsig_key_requests),
-    .changed = see_change,
-    .asked = take_question,
+const struct hm_dns_subsystem hm_dns_subsystem_tsig_key_requests = {
+    .keeps = HM_DNS_STATE(tsig_key_requests),
+    .changed = on_change,
+    .requested = handle_request,
     .fini = end_tsig,
 };

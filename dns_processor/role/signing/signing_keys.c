@@ -29,12 +29,12 @@ struct hm_dns_signing_keys {
     struct hm_dnssec_state writes; /* the state that is being written */
     struct hm_buf new_key;         /* log fields for the key being committed, if any */
     uint64_t token;                /* token of the request that caused the write; 0: none */
-    hm_ms look_at;     /* next time to check for due steps; HM_NEVER: no zone is signed */
-    hm_ms asked_until; /* deadline of the waiting command; 0 if none */
+    hm_ms look_at;          /* next time to check for due steps; HM_NEVER: no zone is signed */
+    hm_ms request_deadline; /* deadline of the waiting command; 0 if none */
 };
 
 /* Returns the local Unix time, without checking for clock skew. */
-static uint32_t own_seconds(void)
+static uint32_t local_seconds(void)
 {
     return (uint32_t)(hm_wall_ms() / 1000);
 }
@@ -65,7 +65,7 @@ static bool read_key(const struct hm_dns *dns, const char *zone, struct hm_bytes
     const struct hm_module_record *record =
         hm_dns_keys_find(dns, HM_DNS_KEY_KIND_DNSSEC, name_key(&arena, zone, public_key));
     size_t size = dns->sealed_keys && record ? hm_dns_keys_open(dns, record, secret) : 0;
-    bool found = hm_dnssec_key_take((struct hm_bytes){secret, size}, out) &&
+    bool found = hm_dnssec_key_import((struct hm_bytes){secret, size}, out) &&
                  hm_bytes_equal(public_of(out), public_key);
     hm_wipe(secret, sizeof secret);
     return found;
@@ -223,8 +223,8 @@ static void write_state(struct hm_dns *dns, const char *zone, const struct hm_dn
         hm_dns_keys_change(dns, HM_DNS_KEY_KIND_DNSSEC, name_key(&arena, zone, public_of(key)),
                            secret, &arena, &write);
     }
-    hm_ms until = dns->signing_keys->asked_until ? dns->signing_keys->asked_until
-                                                 : hm_module_now(dns->ctx) + WRITE_MS;
+    hm_ms until = dns->signing_keys->request_deadline ? dns->signing_keys->request_deadline
+                                                      : hm_module_now(dns->ctx) + WRITE_MS;
     dns->signing_keys->write = hm_module_write(dns->ctx, &write, until);
 }
 
@@ -281,8 +281,8 @@ static bool add_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec
     }
     const uint8_t *public_key = public_of(&key).data;
     struct hm_dnssec_state state =
-        before ? *before : hm_dnssec_state_new(algorithm, public_key, own_seconds());
-    bool adds = !before || hm_dnssec_begin(&state, public_key, own_seconds());
+        before ? *before : hm_dnssec_state_new(algorithm, public_key, local_seconds());
+    bool adds = !before || hm_dnssec_begin(&state, public_key, local_seconds());
     if (adds) {
         write_state(dns, zone, &state, &key, made);
         note_new_key(dns, zone, &key);
@@ -294,7 +294,7 @@ static bool add_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec
 
 /* Returns true if the parent zone is signed by this cluster, which then adds the DS record
  * itself. */
-static bool has_own_parent(const struct hm_dns *dns, const char *zone)
+static bool has_local_parent(const struct hm_dns *dns, const char *zone)
 {
     bool found = false;
     for (const char *above = strchr(zone, '.'); above && !found; above = strchr(above + 1, '.')) {
@@ -334,12 +334,12 @@ static bool is_state_exposed(const struct hm_dns *dns, const char *zone)
 }
 
 /* Advances the signing time, or the stage of a rollover. */
-static void advance(const struct hm_dns *dns, const char *zone, struct hm_dnssec_state *state,
-                    uint32_t now)
+static void advance_signing(const struct hm_dns *dns, const char *zone,
+                            struct hm_dnssec_state *state, uint32_t now)
 {
     bool waited = state->stage == HM_DNSSEC_PENDING;
     hm_dnssec_advance(state, now);
-    if (state->stage == HM_DNSSEC_PENDING && !waited && !has_own_parent(dns, zone)) {
+    if (state->stage == HM_DNSSEC_PENDING && !waited && !has_local_parent(dns, zone)) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "new DS record required",
                       "zone=%s reason=\"the zone has a new key; run `hivemind dns rollover %s` to "
                       "print the DS record for the parent zone\"",
@@ -365,11 +365,11 @@ static void renew_without_secret(struct hm_dns *dns, const char *zone,
 static void write_due(struct hm_dns *dns, const char *zone)
 {
     struct hm_dnssec_state state;
-    uint32_t now = own_seconds();
+    uint32_t now = local_seconds();
     enum hm_status status = find_state(dns, zone, &state);
     bool known = status == HM_OK;
     bool advances = known && hm_dnssec_is_due(&state, now);
-    bool confirms = known && state.stage == HM_DNSSEC_PENDING && has_own_parent(dns, zone);
+    bool confirms = known && state.stage == HM_DNSSEC_PENDING && has_local_parent(dns, zone);
     /* An exposed second key that does not sign yet is dropped; a later stage has to end first. */
     bool replaces = known && state.stage <= HM_DNSSEC_PUBLISHED && is_exposed(dns, zone, &state);
     bool adds = status == HM_NOT_FOUND || (status == HM_BAD_BYTES && is_state_exposed(dns, zone)) ||
@@ -389,7 +389,7 @@ static void write_due(struct hm_dns *dns, const char *zone)
         return;
     }
     if (advances) {
-        advance(dns, zone, &state, now);
+        advance_signing(dns, zone, &state, now);
     }
     if (confirms) {
         (void)!hm_dnssec_confirm(&state, now);
@@ -417,8 +417,8 @@ static hm_ms signing_deadline(const struct hm_dns *dns)
 }
 
 /* Replies with the state of a zone's keys. */
-static void tell_state(struct hm_dns *dns, uint64_t token, const struct hm_dnssec_state *state,
-                       const struct hm_reply *reply)
+static void reply_with_state(struct hm_dns *dns, uint64_t token,
+                             const struct hm_dnssec_state *state, const struct hm_reply *reply)
 {
     HM_LOCAL(hm_buf, body);
     struct hm_reply whole = *reply;
@@ -427,7 +427,7 @@ static void tell_state(struct hm_dns *dns, uint64_t token, const struct hm_dnsse
     hm_module_reply(dns->ctx, token, &whole);
 }
 
-static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
+static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
 {
     struct hm_dns_signing_keys *signing = dns->signing_keys;
     if (write != signing->write) {
@@ -441,13 +441,13 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
     /* The record of the last step may not have arrived yet. */
     signing->look_at = hm_module_now(dns->ctx) + HM_DNS_WRITE_AGAIN_MS;
     if (signing->token) {
-        struct hm_reply told = *answer;
+        struct hm_reply reported = *answer;
         if (answer->status == HM_NO_QUORUM) {
-            told.reason = hm_bytes_of_text(
+            reported.reason = hm_bytes_of_text(
                 "cannot confirm that the change was committed: the control plane timed out or has "
                 "no quorum; check the result later with `hivemind dns rollover`");
         }
-        tell_state(dns, signing->token, &signing->writes, &told);
+        reply_with_state(dns, signing->token, &signing->writes, &reported);
         signing->token = 0;
     } else if (answer->status != HM_OK && answer->status != HM_CONFLICT) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "signatures not renewed", "status=%s reason=\"%.*s\"",
@@ -456,7 +456,7 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
     return true;
 }
 
-static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     if (note->kind != HM_CHANGE_RECORD) {
         return;
@@ -514,11 +514,11 @@ static void forget_lost_keys(struct hm_dns *dns, const char *zone, struct hm_dns
 }
 
 /* Imports a signing key from another server. Returns NULL on success, or else an error message. */
-static const char *take_key(struct hm_dns *dns, const char *zone, struct hm_bytes secret,
-                            const struct hm_dnssec_state *before)
+static const char *import_key(struct hm_dns *dns, const char *zone, struct hm_bytes secret,
+                              const struct hm_dnssec_state *before)
 {
     struct hm_dnssec_key key;
-    if (!hm_dnssec_key_take(secret, &key)) {
+    if (!hm_dnssec_key_import(secret, &key)) {
         return "cannot import the key: the private and public keys do not match, or this DNS node "
                "lacks GnuTLS (Debian package libgnutls30)";
     }
@@ -532,7 +532,7 @@ static const char *take_key(struct hm_dns *dns, const char *zone, struct hm_byte
         refused = "a key rollover is already in progress";
     } else {
         struct hm_dnssec_state state =
-            hm_dnssec_state_new(algorithm, public_of(&key).data, own_seconds());
+            hm_dnssec_state_new(algorithm, public_of(&key).data, local_seconds());
         write_state(dns, zone, &state, &key, secret);
         note_new_key(dns, zone, &key);
     }
@@ -541,10 +541,11 @@ static const char *take_key(struct hm_dns *dns, const char *zone, struct hm_byte
 }
 
 /* Starts a requested step. Returns NULL on success, or else an error message. */
-static const char *take_step(struct hm_dns *dns, const char *zone,
-                             const struct hm_dnssec_take *asked, struct hm_dnssec_state *state)
+static const char *start_step(struct hm_dns *dns, const char *zone,
+                              const struct hm_dnssec_import *requested,
+                              struct hm_dnssec_state *state)
 {
-    unsigned wish = asked->ask.wish;
+    unsigned wish = requested->ask.wish;
     if (dns->signing_keys->write) {
         return "another key change is in progress: try again";
     }
@@ -556,7 +557,7 @@ static const char *take_step(struct hm_dns *dns, const char *zone,
         forget_lost_keys(dns, zone, state);
         return NULL;
     }
-    if (!hm_dns_keys_ready(dns) || (wish != HM_DNSSEC_TAKE && lacks_library(state->algorithm))) {
+    if (!hm_dns_keys_ready(dns) || (wish != HM_DNSSEC_IMPORT && lacks_library(state->algorithm))) {
         return "this DNS node cannot read the keys. Run `hivemind status` on that node for the "
                "reason";
     }
@@ -571,13 +572,13 @@ static const char *take_step(struct hm_dns *dns, const char *zone,
                               : "this DNS node's clock differs from the clocks of other nodes. "
                                 "Correct the clock, or run this command on another DNS node";
     }
-    if (wish == HM_DNSSEC_TAKE) {
-        return take_key(dns, zone, asked->secret, state);
+    if (wish == HM_DNSSEC_IMPORT) {
+        return import_key(dns, zone, requested->secret, state);
     }
     if (wish == HM_DNSSEC_ROLL) {
         return add_key(dns, zone, state) ? NULL : "a key rollover is already in progress";
     }
-    if (!hm_dnssec_confirm(state, own_seconds())) {
+    if (!hm_dnssec_confirm(state, local_seconds())) {
         return "the zone is not waiting for a new DS record";
     }
     write_state(dns, zone, state, NULL, (struct hm_bytes){0});
@@ -598,32 +599,33 @@ static const char *find_doubt(const struct hm_dns *dns, const char *zone,
                    : "";
 }
 
-static void answer_asked(struct hm_dns *dns, const struct hm_role_request *question,
-                         const char *zone, const struct hm_dnssec_take *asked,
-                         struct hm_dnssec_state *state)
+static void answer_request(struct hm_dns *dns, const struct hm_role_request *request,
+                           const char *zone, const struct hm_dnssec_import *requested,
+                           struct hm_dnssec_state *state)
 {
-    if (asked->ask.wish == HM_DNSSEC_REPORT) {
-        tell_state(dns, question->token, state,
-                   &(struct hm_reply){.reason = hm_bytes_of_text(find_doubt(dns, zone, state))});
+    if (requested->ask.wish == HM_DNSSEC_REPORT) {
+        reply_with_state(
+            dns, request->token, state,
+            &(struct hm_reply){.reason = hm_bytes_of_text(find_doubt(dns, zone, state))});
         return;
     }
-    if (!hm_module_may_command(dns->ctx, question)) {
+    if (!hm_module_may_command(dns->ctx, request)) {
         return;
     }
-    dns->signing_keys->asked_until = hm_dns_reply_until(dns, question, 0);
-    const char *refused = take_step(dns, zone, asked, state);
-    dns->signing_keys->asked_until = 0;
+    dns->signing_keys->request_deadline = hm_dns_reply_until(dns, request, 0);
+    const char *refused = start_step(dns, zone, requested, state);
+    dns->signing_keys->request_deadline = 0;
     if (refused) {
-        hm_dns_reply(dns, question->token, HM_CONFLICT, "%s", refused);
+        hm_dns_reply(dns, request->token, HM_CONFLICT, "%s", refused);
     } else { /* the reply is sent after the commit */
-        dns->signing_keys->token = question->token;
+        dns->signing_keys->token = request->token;
     }
 }
 
 /* Finds the key state that a request refers to. Returns NULL on success, or else an error
  * message. */
-static const char *find_asked(const struct hm_dns *dns, const char *zone, const char *reverse,
-                              struct hm_dnssec_state *state)
+static const char *find_requested(const struct hm_dns *dns, const char *zone, const char *reverse,
+                                  struct hm_dnssec_state *state)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_record settings;
@@ -647,26 +649,27 @@ static const char *find_asked(const struct hm_dns *dns, const char *zone, const 
     return why;
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_dnssec_take asked = {0};
+    struct hm_dnssec_import requested = {0};
     struct hm_dnssec_state state;
     HM_LOCAL(hm_arena, arena);
-    if (question->number != HM_DNSSEC_ASK || !dns->complete) {
+    if (request->number != HM_DNSSEC_REQUEST || !dns->complete) {
         return false;
     }
-    if (!(hm_dnssec_ask_read(question->body, NULL, &asked.ask) ||
-          hm_dnssec_take_read(question->body, NULL, &asked)) ||
-        asked.ask.wish >= HM_DNSSEC_WISHES) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed zone request");
+    if (!(hm_dnssec_request_read(request->body, NULL, &requested.ask) ||
+          hm_dnssec_import_read(request->body, NULL, &requested)) ||
+        requested.ask.wish >= HM_DNSSEC_WISHES) {
+        hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
-    const char *zone = hm_dns_text(&arena, asked.ask.zone);
-    const char *missing = find_asked(dns, zone, hm_dns_text(&arena, asked.ask.reverse), &state);
+    const char *zone = hm_dns_text(&arena, requested.ask.zone);
+    const char *missing =
+        find_requested(dns, zone, hm_dns_text(&arena, requested.ask.reverse), &state);
     if (missing) {
-        hm_dns_reply(dns, question->token, HM_NOT_FOUND, "%s", missing);
+        hm_dns_reply(dns, request->token, HM_NOT_FOUND, "%s", missing);
     } else {
-        answer_asked(dns, question, zone, &asked, &state);
+        answer_request(dns, request, zone, &requested, &state);
     }
     return true;
 }
@@ -675,10 +678,10 @@ static bool take_question(struct hm_dns *dns, const struct hm_role_request *ques
 
 /* Reports a zone whose signatures are not valid yet or have expired. `hivemind doctor` reads
  * this. */
-static void tell_period(struct hm_dns *dns, const char *zone, uint32_t time)
+static void report_period(struct hm_dns *dns, const char *zone, uint32_t time)
 {
     char key[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.signatures."];
-    enum hm_dnssec_period period = hm_dnssec_period(time, own_seconds());
+    enum hm_dnssec_period period = hm_dnssec_period(time, local_seconds());
     snprintf(key, sizeof key, "dns.signatures.%s", zone);
     if (period != HM_DNSSEC_HOLDS) {
         hm_module_status_field(
@@ -690,8 +693,8 @@ static void tell_period(struct hm_dns *dns, const char *zone, uint32_t time)
 
 /* Reports the DS record of the zone's key `i` as a status field. `hivemind doctor` compares it
  * with the parent zone. */
-static void tell_ds(struct hm_dns *dns, const char *kind, const char *zone,
-                    const struct hm_dnssec_state *state, uint32_t i, const char *until)
+static void report_ds(struct hm_dns *dns, const char *kind, const char *zone,
+                      const struct hm_dnssec_state *state, uint32_t i, const char *until)
 {
     char fact[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.ds-before."];
     char text[HM_DNSSEC_DS_TEXT_BYTES];
@@ -708,21 +711,22 @@ static void tell_ds(struct hm_dns *dns, const char *kind, const char *zone,
 
 /* Reports the DS record that the parent zone should have, and the previous one during a
  * rollover. */
-static void tell_records(struct hm_dns *dns, const char *zone, const struct hm_dnssec_state *state)
+static void report_records(struct hm_dns *dns, const char *zone,
+                           const struct hm_dnssec_state *state)
 {
     char until[HM_TIME_TEXT_BYTES + sizeof " until "] = "";
     uint32_t active = hm_dnssec_active(state);
-    tell_ds(dns, "ds", zone, state, active, "");
+    report_ds(dns, "ds", zone, state, active, "");
     if (state->stage == HM_DNSSEC_RETIRING) {
         uint64_t end_s = (uint64_t)state->since + HM_DNSSEC_RETIRE_S;
         snprintf(until, sizeof until, " until %s", HM_TIME_TEXT(end_s * 1000));
     }
     if (active > 0) {
-        tell_ds(dns, "ds-before", zone, state, active - 1, until);
+        report_ds(dns, "ds-before", zone, state, active - 1, until);
     }
 }
 
-static void tell_facts(struct hm_dns *dns)
+static void report_status_fields(struct hm_dns *dns)
 {
     hm_clock_status_field(&dns->clock, dns->ctx, "dns.clock",
                           "this node does not renew signatures");
@@ -806,10 +810,10 @@ static void tell_facts(struct hm_dns *dns)
             hm_module_status_field(dns->ctx, key, "with key %u", signer->keys[signer->active].tag);
         }
         if (signer) {
-            tell_period(dns, zone, signer->time);
+            report_period(dns, zone, signer->time);
         }
         if (signer && known) {
-            tell_records(dns, zone, &state);
+            report_records(dns, zone, &state);
         }
     }
 }
@@ -820,13 +824,13 @@ static void end_signing(struct hm_dns *dns)
     hm_buf_fini(&dns->signing_keys->new_key);
 }
 
-const struct hm_dns_subsystem hm_dns_part_signing_keys = {
-    .keeps = HM_DNS_KEEPS(signing_keys),
-    .changed = see_change,
-    .asked = take_question,
-    .written = see_written,
+const struct hm_dns_subsystem hm_dns_subsystem_signing_keys = {
+    .keeps = HM_DNS_STATE(signing_keys),
+    .changed = on_change,
+    .requested = handle_request,
+    .written = on_written,
     .tick = write_what_is_due,
     .deadline = signing_deadline,
-    .status = tell_facts,
+    .status = report_status_fields,
     .fini = end_signing,
 };

@@ -59,7 +59,7 @@ struct target {
     const char *problem; /* the logged failure reason, or NULL */
 };
 
-struct hm_dns_send_notify {
+struct hm_dns_notify_sender {
     struct target **targets;
     size_t count;
     uint64_t results[RESULTS];
@@ -96,14 +96,14 @@ static void log_reason(struct target *target, const char *reason)
 /* Stops retrying the NOTIFY for the last change. */
 static void end_tries(struct target *target, enum result result)
 {
-    target->dns->send_notify->results[result]++;
+    target->dns->notify_sender->results[result]++;
     target->at = HM_NEVER;
     end_wait(target);
 }
 
 /* Handles a response. The response is not authenticated: if a forged one stops the retries, the
  * secondary still polls within a minute. */
-static void take_answer(void *user, int)
+static void handle_reply(void *user, int)
 {
     struct target *target = user;
     const struct hm_dns_secondaries *secondaries =
@@ -152,8 +152,8 @@ static size_t write_notification(const struct hm_dns_image *image, uint16_t id,
 }
 
 /* Signs a notification. Returns false if the key does not exist, or cannot be read yet. */
-static bool sign(const struct hm_dns *dns, const struct hm_dns_name *key, uint8_t *message,
-                 size_t *size)
+static bool sign_notify(const struct hm_dns *dns, const struct hm_dns_name *key, uint8_t *message,
+                        size_t *size)
 {
     struct hm_dns_tsig_key found;
     struct hm_dns_tsig tsig;
@@ -189,7 +189,7 @@ static void send_notification(struct target *target, const struct hm_dns_name *k
     HM_ASSERT(random == sizeof target->id);
     size_t size = write_notification(image, target->id, message);
     end_wait(target);
-    if (!sign(dns, key, message, &size)) {
+    if (!sign_notify(dns, key, message, &size)) {
         log_reason(target, no_key);
         return;
     }
@@ -197,7 +197,7 @@ static void send_notification(struct target *target, const struct hm_dns_name *k
     target->fd = open_socket(dns, &target->to);
     if (target->fd >= 0) {
         const struct hm_module_io *io = hm_module_io(dns->ctx);
-        target->watch = io->watch(io->context, target->fd, HM_WATCH_READ, take_answer, target);
+        target->watch = io->watch(io->context, target->fd, HM_WATCH_READ, handle_reply, target);
         (void)send(target->fd, message, size,
                    MSG_DONTWAIT | MSG_NOSIGNAL); /* after an error it is tried again */
     }
@@ -248,22 +248,22 @@ static void try_target(struct target *target, hm_ms now)
 
 static void try_due(struct hm_dns *dns, hm_ms now)
 {
-    for (size_t i = 0; i < dns->send_notify->count; i++) {
-        if (dns->send_notify->targets[i]->at <= now) {
-            try_target(dns->send_notify->targets[i], now);
+    for (size_t i = 0; i < dns->notify_sender->count; i++) {
+        if (dns->notify_sender->targets[i]->at <= now) {
+            try_target(dns->notify_sender->targets[i], now);
         }
     }
 }
 
 static hm_ms next_try(const struct hm_dns *dns)
 {
-    return HM_LEAST(dns->send_notify->targets, dns->send_notify->count, one, (*one)->at);
+    return HM_LEAST(dns->notify_sender->targets, dns->notify_sender->count, one, (*one)->at);
 }
 
 static struct target *target_of(struct hm_dns *dns, const struct hm_dns_name *apex,
                                 const struct hm_addr *to)
 {
-    struct hm_dns_send_notify *notify = dns->send_notify;
+    struct hm_dns_notify_sender *notify = dns->notify_sender;
     struct target **known =
         HM_FIND(notify->targets, notify->count, one,
                 hm_addr_equal(&(*one)->to, to) && hm_dns_name_equal(&(*one)->apex, apex));
@@ -294,12 +294,12 @@ static void notify_change(struct hm_dns *dns, const char *, const struct hm_dns_
 }
 
 /* Retries notifications that failed because of a missing key. */
-static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     for (size_t i = 0; note->kind == HM_CHANGE_RECORD &&
-                       hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) && i < dns->send_notify->count;
+                       hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) && i < dns->notify_sender->count;
          i++) {
-        struct target *target = dns->send_notify->targets[i];
+        struct target *target = dns->notify_sender->targets[i];
         if (target->problem == no_key) {
             target->tries = 0;
             target->at = hm_module_now(dns->ctx);
@@ -309,17 +309,17 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
 
 /* ---- `hivemind dns notify` ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_dns_forget_ask ask;
+    struct hm_dns_zone_operation ask;
     HM_LOCAL(hm_buf, text);
     size_t count = 0;
-    if (question->number != HM_DNS_ASK_NOTIFY ||
-        !hm_dns_forget_ask_read(question->body, NULL, &ask)) {
+    if (request->number != HM_DNS_REQUEST_NOTIFY ||
+        !hm_dns_zone_operation_read(request->body, NULL, &ask)) {
         return false;
     }
-    for (size_t i = 0; i < dns->send_notify->count; i++) {
-        struct target *target = dns->send_notify->targets[i];
+    for (size_t i = 0; i < dns->notify_sender->count; i++) {
+        struct target *target = dns->notify_sender->targets[i];
         struct hm_bytes zone = hm_bytes_of_text(hm_dns_transfers_zone(dns, &target->apex));
         if (hm_bytes_equal(zone, ask.zone) && is_notified(dns, target)) {
             target->tries = 0;
@@ -328,18 +328,18 @@ static bool take_question(struct hm_dns *dns, const struct hm_role_request *ques
             hm_buf_printf(&text, "%s%s", count++ ? ", " : "", HM_ADDR_TEXT(&target->to));
         }
     }
-    hm_dns_notify_peers(dns, question);
+    hm_dns_notify_peers(dns, request);
     if (!count) {
         hm_buf_append_text(
             &text, "the zone has no secondaries to notify. Set `transfer: {notify: [ADDRESS]}`");
     }
-    hm_dns_reply(dns, question->token, count ? HM_OK : HM_NOT_FOUND, "%.*s", HM_TEXT(text));
+    hm_dns_reply(dns, request->token, count ? HM_OK : HM_NOT_FOUND, "%.*s", HM_TEXT(text));
     return true;
 }
 
 /* ---- role hooks ---- */
 
-static void tell_metrics(struct hm_dns *dns)
+static void report_metrics(struct hm_dns *dns)
 {
     static const struct hm_metric notifications = {"hivemind_dns_notifications_total",
                                                    "NOTIFY messages sent to secondaries, by result",
@@ -347,15 +347,15 @@ static void tell_metrics(struct hm_dns *dns)
     static const char *const results[RESULTS] = {"answered", "refused", "unreachable"};
     for (size_t i = 0; i < RESULTS; i++) {
         const struct hm_metric_label label = {"result", results[i]};
-        hm_module_metric(dns->ctx, &notifications, &label, 1, dns->send_notify->results[i]);
+        hm_module_metric(dns->ctx, &notifications, &label, 1, dns->notify_sender->results[i]);
     }
 }
 
-static void tell_transfers(struct hm_dns *dns, json_t *states)
+static void report_transfers(struct hm_dns *dns, json_t *states)
 {
     hm_ms now = hm_module_now(dns->ctx);
-    for (size_t i = 0; i < dns->send_notify->count; i++) {
-        const struct target *target = dns->send_notify->targets[i];
+    for (size_t i = 0; i < dns->notify_sender->count; i++) {
+        const struct target *target = dns->notify_sender->targets[i];
         if (!is_notified(dns, target)) {
             continue;
         }
@@ -388,7 +388,7 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
 
 static void end_notify(struct hm_dns *dns)
 {
-    struct hm_dns_send_notify *notify = dns->send_notify;
+    struct hm_dns_notify_sender *notify = dns->notify_sender;
     for (size_t i = 0; i < notify->count; i++) {
         end_wait(notify->targets[i]);
         hm_free(notify->targets[i]);
@@ -396,14 +396,14 @@ static void end_notify(struct hm_dns *dns)
     hm_free(notify->targets);
 }
 
-const struct hm_dns_subsystem hm_dns_part_send_notify = {
-    .keeps = HM_DNS_KEEPS(send_notify),
-    .changed = see_change,
-    .asked = take_question,
+const struct hm_dns_subsystem hm_dns_subsystem_notify_sender = {
+    .keeps = HM_DNS_STATE(notify_sender),
+    .changed = on_change,
+    .requested = handle_request,
     .zone_changed = notify_change,
     .tick = try_due,
     .deadline = next_try,
-    .metrics = tell_metrics,
-    .transfers = tell_transfers,
+    .metrics = report_metrics,
+    .transfers = report_transfers,
     .fini = end_notify,
 };

@@ -19,7 +19,7 @@
 /* Limit on recorded (secondary, zone) pairs, to bound memory under a flood of spoofed addresses.
  * It must exceed real use: `hivemind doctor` reports an unrecorded secondary as not
  * transferring. */
-#define TAKEN_MAX 65536u
+#define TRANSFERS_MAX 65536u
 /* Limits on refusals that are remembered, so that each is logged once, and on refusals that are
  * logged per check, so that unauthenticated clients cannot flood the log. */
 #define REFUSED_MAX 64u
@@ -61,7 +61,7 @@ struct refused {
 
 enum result { RESULT_AXFR, RESULT_IXFR, RESULT_UNCHANGED, RESULT_REFUSED, RESULT_BROKEN, RESULTS };
 
-struct hm_dns_transfers_to_secondaries {
+struct hm_dns_outgoing_transfers {
     /* Must be the first field, because the server has a pointer to it. */
     struct hm_dns_transferrer transferrer;
     struct hm_dns *dns;
@@ -92,15 +92,15 @@ struct hm_dns_transfers_to_secondaries {
 
 /* ---- transfer history ---- */
 
-static void count_result(struct hm_dns_transfers_to_secondaries *transfers, enum result result)
+static void count_result(struct hm_dns_outgoing_transfers *transfers, enum result result)
 {
     HM_SCOPED_LOCK(&transfers->lock);
     transfers->counts[result]++;
 }
 
 /* Finds the entry for a zone and a secondary. If there are too many, replaces the oldest one. */
-static struct taken *place_of(struct hm_dns_transfers_to_secondaries *transfers,
-                              const struct taken *taken)
+static struct taken *find_entry(struct hm_dns_outgoing_transfers *transfers,
+                                const struct taken *taken)
 {
     struct taken *oldest = transfers->taken;
     HM_EACH(transfers->taken, transfers->taken_count, at) {
@@ -110,17 +110,17 @@ static struct taken *place_of(struct hm_dns_transfers_to_secondaries *transfers,
         }
         oldest = at->time_ms < oldest->time_ms ? at : oldest;
     }
-    if (transfers->taken_count == TAKEN_MAX) {
+    if (transfers->taken_count == TRANSFERS_MAX) {
         return oldest;
     }
     HM_APPEND(transfers->taken, transfers->taken_count) = (struct taken){0};
     return &transfers->taken[transfers->taken_count - 1];
 }
 
-static void note_taken(struct hm_dns_transfers_to_secondaries *transfers, const struct taken *taken)
+static void note_transfer(struct hm_dns_outgoing_transfers *transfers, const struct taken *taken)
 {
     HM_SCOPED_LOCK(&transfers->lock);
-    struct taken *place = place_of(transfers, taken);
+    struct taken *place = find_entry(transfers, taken);
     bool warned = place->warned && place->serial == taken->serial;
     *place = *taken;
     place->warned = warned;
@@ -130,14 +130,14 @@ static void note_taken(struct hm_dns_transfers_to_secondaries *transfers, const 
 
 struct outgoing {
     struct hm_dns_stream stream; /* must be the first field */
-    struct hm_dns_transfers_to_secondaries *transfers;
+    struct hm_dns_outgoing_transfers *transfers;
     struct hm_dns_transfer *transfer;
     enum result result;
     struct taken taken;
 };
 
 /* Number of running transfers over TCP of a client; `*last` is the index of one of them. */
-static unsigned count_running(const struct hm_dns_transfers_to_secondaries *transfers,
+static unsigned count_running(const struct hm_dns_outgoing_transfers *transfers,
                               const struct hm_addr *client, unsigned *last)
 {
     unsigned count = 0;
@@ -162,13 +162,13 @@ static size_t write_next(struct hm_dns_stream *stream, uint8_t *out)
 static void end_outgoing(struct hm_dns_stream *stream, bool whole)
 {
     struct outgoing *outgoing = (struct outgoing *)(void *)stream;
-    struct hm_dns_transfers_to_secondaries *transfers = outgoing->transfers;
+    struct hm_dns_outgoing_transfers *transfers = outgoing->transfers;
     unsigned place = 0;
     HM_ASSERT(count_running(transfers, &outgoing->taken.client, &place) > 0);
     transfers->running[place] = transfers->running[--transfers->running_count];
     count_result(transfers, whole ? outgoing->result : RESULT_BROKEN);
     if (whole) {
-        note_taken(transfers, &outgoing->taken);
+        note_transfer(transfers, &outgoing->taken);
     }
     hm_dns_transfer_free(outgoing->transfer);
     hm_free(outgoing);
@@ -180,7 +180,7 @@ static bool is_named(const struct zone *zone, const struct hm_addr *client)
     return to->count == 0 || hm_dns_prefixes_have(to, client);
 }
 
-static struct owned *find_owned(const struct hm_dns_transfers_to_secondaries *transfers,
+static struct owned *find_owned(const struct hm_dns_outgoing_transfers *transfers,
                                 const struct hm_dns_name *apex)
 {
     uint32_t at = HM_INDEX_FIND(&transfers->by_apex, hm_dns_apex_hash(apex), slot,
@@ -189,7 +189,7 @@ static struct owned *find_owned(const struct hm_dns_transfers_to_secondaries *tr
 }
 
 /* Returns the zone that owns `apex` if it has the `transfer` setting, or else NULL. */
-static const struct zone *find_open(const struct hm_dns_transfers_to_secondaries *transfers,
+static const struct zone *find_open(const struct hm_dns_outgoing_transfers *transfers,
                                     const struct hm_dns_name *apex)
 {
     const struct owned *owned = find_owned(transfers, apex);
@@ -201,8 +201,8 @@ static const struct zone *find_open(const struct hm_dns_transfers_to_secondaries
 static bool has_access(struct hm_dns_transferrer *transferrer, const struct hm_dns_client *client,
                        const struct hm_dns_query *query)
 {
-    struct hm_dns_transfers_to_secondaries *transfers =
-        (struct hm_dns_transfers_to_secondaries *)(void *)transferrer;
+    struct hm_dns_outgoing_transfers *transfers =
+        (struct hm_dns_outgoing_transfers *)(void *)transferrer;
     HM_SCOPED_LOCK(&transfers->lock);
     const struct zone *zone = find_open(transfers, &query->name);
     return zone && is_named(zone, &client->addr) &&
@@ -210,7 +210,7 @@ static bool has_access(struct hm_dns_transferrer *transferrer, const struct hm_d
 }
 
 /* A transfer query that is being answered. */
-struct asking {
+struct requesting {
     const struct hm_dns_client *client;
     struct hm_bytes packet;
     const struct hm_dns_query *query;
@@ -220,7 +220,7 @@ struct asking {
 
 /* Chooses the versions to send, for hm_dns_transfer_new. Returns false if this node does not
  * have the zone (yet). */
-static bool find_versions(const struct hm_dns_transfers_to_secondaries *transfers,
+static bool find_versions(const struct hm_dns_outgoing_transfers *transfers,
                           const struct hm_dns_query *query, struct hm_dns_versions *out,
                           enum result *result)
 {
@@ -250,8 +250,8 @@ static bool find_versions(const struct hm_dns_transfers_to_secondaries *transfer
 }
 
 /* Starts an answer over TCP, and writes its first message. */
-static size_t answer_over_tcp(struct hm_dns_transfers_to_secondaries *transfers,
-                              const struct asking *asking, struct hm_dns_transfer *transfer,
+static size_t answer_over_tcp(struct hm_dns_outgoing_transfers *transfers,
+                              const struct requesting *requesting, struct hm_dns_transfer *transfer,
                               enum result result, const struct taken *taken,
                               struct hm_dns_stream **stream)
 {
@@ -262,7 +262,7 @@ static size_t answer_over_tcp(struct hm_dns_transfers_to_secondaries *transfers,
                                   .result = result,
                                   .taken = *taken};
     transfers->running[transfers->running_count++] = taken->client;
-    size_t size = write_next(&outgoing->stream, asking->out);
+    size_t size = write_next(&outgoing->stream, requesting->out);
     if (size == 0) {
         end_outgoing(&outgoing->stream, false);
     } else {
@@ -273,49 +273,50 @@ static size_t answer_over_tcp(struct hm_dns_transfers_to_secondaries *transfers,
 
 /* Answers over UDP with one message. If the differences do not fit, it only has the SOA record of
  * `image`, so that the secondary repeats its query over TCP (RFC 1995, section 2). */
-static size_t answer_over_udp(struct hm_dns_transfers_to_secondaries *transfers,
-                              const struct asking *asking, struct hm_dns_transfer *transfer,
+static size_t answer_over_udp(struct hm_dns_outgoing_transfers *transfers,
+                              const struct requesting *requesting, struct hm_dns_transfer *transfer,
                               enum result result, const struct taken *taken,
                               struct hm_dns_image *image)
 {
-    uint64_t now = asking->client->time_ms / 1000;
-    size_t size = hm_dns_transfer_next(transfer, asking->out, asking->limit, now);
+    uint64_t now = requesting->client->time_ms / 1000;
+    size_t size = hm_dns_transfer_next(transfer, requesting->out, requesting->limit, now);
     if (size > 0 && hm_dns_transfer_is_done(transfer)) {
         count_result(transfers, result);
-        note_taken(transfers, taken);
+        note_transfer(transfers, taken);
     } else {
         hm_dns_transfer_free(transfer);
-        transfer = hm_dns_transfer_new(asking->packet, asking->query, &image, 1, false,
-                                       asking->client->tsig);
-        size = hm_dns_transfer_next(transfer, asking->out, asking->limit, now);
+        transfer = hm_dns_transfer_new(requesting->packet, requesting->query, &image, 1, false,
+                                       requesting->client->tsig);
+        size = hm_dns_transfer_next(transfer, requesting->out, requesting->limit, now);
     }
     hm_dns_transfer_free(transfer);
     return size;
 }
 
-static size_t send_zone(struct hm_dns_transfers_to_secondaries *transfers,
-                        const struct asking *asking, struct hm_dns_stream **stream)
+static size_t send_zone(struct hm_dns_outgoing_transfers *transfers,
+                        const struct requesting *requesting, struct hm_dns_stream **stream)
 {
-    const struct hm_dns_client *client = asking->client;
+    const struct hm_dns_client *client = requesting->client;
     struct hm_dns_versions versions;
     enum result result;
     unsigned place;
     if ((client->tcp && (transfers->running_count == RUNNING_MAX ||
                          count_running(transfers, &client->addr, &place) >= RUNNING_CLIENT_MAX)) ||
-        !find_versions(transfers, asking->query, &versions, &result)) {
+        !find_versions(transfers, requesting->query, &versions, &result)) {
         return 0;
     }
     struct hm_dns_image *last = versions.images[versions.count - 1];
     struct hm_dns_transfer *transfer =
-        hm_dns_transfer_new(asking->packet, asking->query, versions.images, versions.count,
-                            result == RESULT_AXFR, asking->client->tsig);
-    struct taken taken = {asking->query->name, client->addr, hm_dns_image_serial(last),
+        hm_dns_transfer_new(requesting->packet, requesting->query, versions.images, versions.count,
+                            result == RESULT_AXFR, requesting->client->tsig);
+    struct taken taken = {requesting->query->name, client->addr, hm_dns_image_serial(last),
                           client->time_ms};
     if (result == RESULT_UNCHANGED) {
-        taken.serial = asking->query->serial;
+        taken.serial = requesting->query->serial;
     }
-    size_t size = client->tcp ? answer_over_tcp(transfers, asking, transfer, result, &taken, stream)
-                              : answer_over_udp(transfers, asking, transfer, result, &taken, last);
+    size_t size = client->tcp
+                      ? answer_over_tcp(transfers, requesting, transfer, result, &taken, stream)
+                      : answer_over_udp(transfers, requesting, transfer, result, &taken, last);
     hm_dns_versions_release(&versions);
     return size;
 }
@@ -340,13 +341,13 @@ static const char *explain_refusal(const struct zone *zone, const struct hm_dns_
 static void watch_refusals(struct hm_module_ctx *ctx, void *)
 {
     if (ctx) {
-        ((struct hm_dns *)hm_module_state(ctx))->transfers_to_secondaries->is_watched = true;
+        ((struct hm_dns *)hm_module_state(ctx))->outgoing_transfers->is_watched = true;
         hm_module_wake(ctx, hm_module_now(ctx));
     }
 }
 
 /* Keeps a refusal for the log. */
-static void note_refused(struct hm_dns_transfers_to_secondaries *transfers,
+static void note_refused(struct hm_dns_outgoing_transfers *transfers,
                          const struct hm_dns_client *client, const struct hm_dns_name *apex)
 {
     size_t i = 0;
@@ -377,20 +378,20 @@ static size_t answer_transfer(struct hm_dns_transferrer *transferrer,
                               struct hm_bytes packet, const struct hm_dns_query *query,
                               uint8_t *out, enum hm_dns_rcode *rcode)
 {
-    struct hm_dns_transfers_to_secondaries *transfers =
-        (struct hm_dns_transfers_to_secondaries *)(void *)transferrer;
-    struct asking asking = {.client = client,
-                            .packet = packet,
-                            .query = query,
-                            .out = out,
-                            .limit = hm_dns_answer_limit(answerer, query, client->tcp)};
+    struct hm_dns_outgoing_transfers *transfers =
+        (struct hm_dns_outgoing_transfers *)(void *)transferrer;
+    struct requesting requesting = {.client = client,
+                                    .packet = packet,
+                                    .query = query,
+                                    .out = out,
+                                    .limit = hm_dns_answer_limit(answerer, query, client->tcp)};
     size_t size = 0;
     bool can_be_sent = client->tcp || query->type == HM_DNS_IXFR; /* RFC 5936, section 4.2 */
     *rcode = client->tsig && client->tsig->error                     ? HM_DNS_NOTAUTH
              : can_be_sent && has_access(transferrer, client, query) ? HM_DNS_NOERROR
                                                                      : HM_DNS_REFUSED;
     if (*rcode == HM_DNS_NOERROR) {
-        size = send_zone(transfers, &asking, &answerer->stream);
+        size = send_zone(transfers, &requesting, &answerer->stream);
         *rcode = size ? HM_DNS_NOERROR : HM_DNS_SERVFAIL;
     }
     if (size && client->tsig) {
@@ -408,13 +409,13 @@ static size_t answer_transfer(struct hm_dns_transferrer *transferrer,
 
 static struct zone *find_zone(const struct hm_dns *dns, const char *name)
 {
-    const struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    const struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     uint32_t at = HM_INDEX_FIND(&transfers->by_name, hm_hash(0, hm_bytes_of_text(name)), slot,
                                 strcmp(transfers->zones[slot].name, name) == 0);
     return at == HM_INDEX_END ? NULL : &transfers->zones[at];
 }
 
-static struct zone *add_zone(struct hm_dns_transfers_to_secondaries *transfers, const char *name)
+static struct zone *add_zone(struct hm_dns_outgoing_transfers *transfers, const char *name)
 {
     hm_index_add(&transfers->by_name, hm_hash(0, hm_bytes_of_text(name)),
                  (uint32_t)transfers->zone_count);
@@ -441,7 +442,7 @@ static void follow_setting(struct zone *zone, bool is_set, struct hm_bytes value
 
 static void follow_settings(struct hm_dns *dns)
 {
-    struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     const struct hm_records *records = hm_module_records(dns->ctx);
     HM_SCOPED_LOCK(&transfers->lock);
     transfers->refused_count = transfers->logged_count = 0;
@@ -464,11 +465,11 @@ static void follow_settings(struct hm_dns *dns)
 
 static void init_transfers(struct hm_dns *dns)
 {
-    dns->transferrer = &dns->transfers_to_secondaries->transferrer;
+    dns->transferrer = &dns->outgoing_transfers->transferrer;
     dns->transferrer->answer = answer_transfer;
     dns->transferrer->is_secondary = has_access;
-    dns->transfers_to_secondaries->dns = dns;
-    pthread_mutex_init(&dns->transfers_to_secondaries->lock, NULL);
+    dns->outgoing_transfers->dns = dns;
+    pthread_mutex_init(&dns->outgoing_transfers->lock, NULL);
 }
 
 static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
@@ -488,7 +489,7 @@ static bool is_transferred(const struct hm_dns *dns, const struct hm_dns_named *
  * added later. If a reverse zone moves, the previous owner's secondaries must lose access. */
 static void add_apex(struct hm_dns *dns, const char *name, const struct hm_dns_image *image)
 {
-    struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     const struct hm_dns_name *apex = hm_dns_image_apex(image);
     HM_SCOPED_LOCK(&transfers->lock);
     struct zone *zone = find_zone(dns, name);
@@ -504,7 +505,7 @@ static void add_apex(struct hm_dns *dns, const char *name, const struct hm_dns_i
 
 const char *hm_dns_transfers_zone(const struct hm_dns *dns, const struct hm_dns_name *apex)
 {
-    const struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    const struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     const struct owned *owned = find_owned(transfers, apex);
     return owned ? transfers->zones[owned->zone].name : "ZONE";
 }
@@ -512,7 +513,7 @@ const char *hm_dns_transfers_zone(const struct hm_dns *dns, const struct hm_dns_
 const struct hm_dns_secondaries *hm_dns_transfers_secondaries(const struct hm_dns *dns,
                                                               const struct hm_dns_name *apex)
 {
-    const struct zone *found = find_open(dns->transfers_to_secondaries, apex);
+    const struct zone *found = find_open(dns->outgoing_transfers, apex);
     return found ? &found->secondaries : NULL;
 }
 
@@ -537,7 +538,7 @@ static bool is_ahead(struct hm_dns *dns, const struct taken *taken, uint32_t *ow
 }
 
 /* Returns true if the current settings still allow this client to transfer the zone. */
-static bool is_secondary(const struct hm_dns_transfers_to_secondaries *transfers,
+static bool is_secondary(const struct hm_dns_outgoing_transfers *transfers,
                          const struct taken *taken)
 {
     const struct zone *zone = find_open(transfers, &taken->zone);
@@ -546,7 +547,7 @@ static bool is_secondary(const struct hm_dns_transfers_to_secondaries *transfers
 
 static void warn_of_serials(struct hm_dns *dns, hm_ms now)
 {
-    struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     uint32_t own;
     transfers->look_at = now + AHEAD_CHECK_MS;
     HM_SCOPED_LOCK(&transfers->lock);
@@ -566,7 +567,7 @@ static void warn_of_serials(struct hm_dns *dns, hm_ms now)
 
 static void log_refusals(struct hm_dns *dns)
 {
-    struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     HM_SCOPED_LOCK(&transfers->lock);
     for (; transfers->logged_count < transfers->refused_count; transfers->logged_count++) {
         const struct refused *refused = &transfers->refused[transfers->logged_count];
@@ -584,13 +585,13 @@ static void tick_transfers(struct hm_dns *dns, hm_ms now)
 
 static hm_ms transfers_deadline(const struct hm_dns *dns)
 {
-    const struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    const struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     return transfers->is_watched ? transfers->look_at : HM_NEVER;
 }
 
-static void tell_transfers(struct hm_dns *dns, json_t *states)
+static void report_transfers(struct hm_dns *dns, json_t *states)
 {
-    struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     uint64_t now_ms = hm_dns_time_ms();
     HM_SCOPED_LOCK(&transfers->lock);
     HM_EACH(transfers->taken, transfers->taken_count, taken) {
@@ -619,12 +620,12 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
     }
 }
 
-static void tell_metrics(struct hm_dns *dns)
+static void report_metrics(struct hm_dns *dns)
 {
     static const struct hm_metric transfers_total = {
         "hivemind_dns_transfers_total", "AXFR and IXFR requests, by result", HM_METRIC_COUNTER, 0};
     static const char *const results[RESULTS] = {"axfr", "ixfr", "unchanged", "refused", "aborted"};
-    struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     HM_SCOPED_LOCK(&transfers->lock);
     for (size_t i = 0; i < RESULTS; i++) {
         const struct hm_metric_label label = {"result", results[i]};
@@ -634,7 +635,7 @@ static void tell_metrics(struct hm_dns *dns)
 
 static void end_transfers(struct hm_dns *dns)
 {
-    struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
+    struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     HM_EACH(transfers->zones, transfers->zone_count, zone) {
         hm_dns_secondaries_fini(&zone->secondaries);
         hm_buf_fini(&zone->value);
@@ -648,8 +649,8 @@ static void end_transfers(struct hm_dns *dns)
     hm_free(transfers->taken);
 }
 
-const struct hm_dns_subsystem hm_dns_part_transfers_to_secondaries = {
-    .keeps = HM_DNS_KEEPS(transfers_to_secondaries),
+const struct hm_dns_subsystem hm_dns_subsystem_outgoing_transfers = {
+    .keeps = HM_DNS_STATE(outgoing_transfers),
     .init = init_transfers,
     .configured = follow_settings,
     .changed = follow_change,
@@ -657,7 +658,7 @@ const struct hm_dns_subsystem hm_dns_part_transfers_to_secondaries = {
     .zone_changed = add_apex,
     .tick = tick_transfers,
     .deadline = transfers_deadline,
-    .metrics = tell_metrics,
-    .transfers = tell_transfers,
+    .metrics = report_metrics,
+    .transfers = report_transfers,
     .fini = end_transfers,
 };

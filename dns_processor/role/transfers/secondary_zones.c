@@ -31,14 +31,14 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define STATES_TOLD_MAX    1500u    /* zone states per reply */
-#define REFRESHES_MAX      8u       /* concurrent refreshes, with one thread each */
-#define SILENT_RETRY_MAX_S 60u      /* longest delay between tries while there is no image */
-#define NOTIFIED_MS        1000u    /* shortest interval between checks because of notifications */
-#define TIME_MAX_S         2419200u /* four weeks: limit for the intervals `refresh` and `retry` */
-#define KEEP_MS            60000u   /* shortest interval between writes of a zone to the disk */
-#define KEEP_PART          8u       /* the saved time may lag by 1/8 of the expiry time */
-#define KEPT_FORMAT        1u
+#define STATES_PER_REPLY_MAX 1500u /* zone states per reply */
+#define REFRESHES_MAX        8u    /* concurrent refreshes, with one thread each */
+#define SILENT_RETRY_MAX_S   60u   /* longest delay between tries while there is no image */
+#define NOTIFIED_MS          1000u /* shortest interval between checks because of notifications */
+#define TIME_MAX_S           2419200u /* four weeks: limit for the intervals `refresh` and `retry` */
+#define KEEP_MS              60000u   /* shortest interval between writes of a zone to the disk */
+#define SAVE_FRACTION        8u       /* the saved time may lag by 1/8 of the expiry time */
+#define FILE_FORMAT_VERSION  1u
 
 /* Offsets of the times in an SOA record's data, from its end. */
 enum { REFRESH_AT = 16, RETRY_AT = 12, EXPIRE_AT = 8 };
@@ -53,8 +53,8 @@ struct zone {
     /* Protected by the lock, because server threads access these fields on NOTIFY: */
     char *name;
     struct hm_buf value; /* last valid value of the setting: its primaries */
-    bool told;           /* a NOTIFY is waiting for the node's thread */
-    bool told_refused;   /* a rejected NOTIFY was posted since the last valid one */
+    bool reported;       /* a NOTIFY is waiting for the node's thread */
+    bool refusal_posted; /* a rejected NOTIFY was posted since the last valid one */
 
     struct hm_dns_image *image; /* latest version; NULL: none */
     struct running *running;    /* NULL: no refresh is running */
@@ -66,7 +66,7 @@ struct zone {
     bool is_in_write;           /* the zone's file is being written */
     bool is_unkept;             /* the last write of the file failed */
     size_t first;               /* index of the primary to query first */
-    size_t asked;               /* index of the primary queried last */
+    size_t requested;           /* index of the primary queried last */
     unsigned failures;          /* number of failures since the last success */
     struct hm_buf why;          /* last error */
     hm_ms checked_at;           /* time of the last success, or the start of the node */
@@ -74,11 +74,11 @@ struct zone {
     hm_ms refresh_at;
     hm_ms expire_at;
     hm_ms keep_at; /* time of the next write to the disk; HM_NEVER: nothing to write */
-    hm_ms kept_at;
+    hm_ms save_at;
     uint64_t checked_s; /* the same as `checked_at`, in Unix time */
 };
 
-struct hm_dns_refresh_secondary_zones {
+struct hm_dns_secondary_zones {
     /* Must be the first field, because the threads have a pointer to it. */
     struct hm_dns_notified notified;
     struct hm_module_ctx *ctx;
@@ -105,7 +105,7 @@ static uint32_t soa_time(const struct zone *zone, unsigned from_end)
 #define hash_name(name) hm_hash(0, hm_bytes_of_text(name))
 static struct zone *find_zone(const struct hm_dns *dns, const char *name)
 {
-    const struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+    const struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     uint32_t at = HM_INDEX_FIND(&secondary->by_name, hash_name(name), slot,
                                 strcmp(secondary->zones[slot].name, name) == 0);
     return at == HM_INDEX_END ? NULL : &secondary->zones[at];
@@ -129,7 +129,7 @@ static struct hm_dns_primaries primaries_of(const struct zone *zone)
 
 /* ---- answers ---- */
 
-static const struct hm_dns_image *served(const struct zone *zone)
+static const struct hm_dns_image *served_image(const struct zone *zone)
 {
     return zone->expired ? NULL : zone->image;
 }
@@ -138,18 +138,19 @@ struct hm_dns_image *hm_dns_secondary_last(const struct hm_dns *dns, const struc
 {
     char name[HM_DNS_NAME_TEXT_BYTES];
     const struct zone *zone =
-        dns->refresh_secondary_zones ? find_zone(dns, hm_dns_name_format(apex, name)) : NULL;
+        dns->secondary_zones ? find_zone(dns, hm_dns_name_format(apex, name)) : NULL;
     return zone && zone->image ? hm_dns_image_hold(zone->image) : NULL;
 }
 
-static void serve(struct hm_dns *dns, const struct zone *zone)
+static void serve_zone(struct hm_dns *dns, const struct zone *zone)
 {
     const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone->name));
     struct hm_dns_name apex = apex_of(zone);
     if (named) {
-        hm_dns_build_image(dns->composer.build, (size_t)(named - dns->zones.items), served(zone));
+        hm_dns_build_image(dns->composer.build, (size_t)(named - dns->zones.items),
+                           served_image(zone));
     }
-    hm_dns_committed_receive(dns, zone->name, &apex, served(zone));
+    hm_dns_committed_receive(dns, zone->name, &apex, served_image(zone));
 }
 
 /* ---- files ---- */
@@ -160,18 +161,18 @@ static void keep_zone(struct hm_dns *dns, struct zone *zone, hm_ms now)
     struct hm_dns_name apex = apex_of(zone);
     zone->keep_at = zone->is_in_write ? now + KEEP_MS : HM_NEVER;
     if (!zone->is_in_write) {
-        hm_put_varint(&head, KEPT_FORMAT);
+        hm_put_varint(&head, FILE_FORMAT_VERSION);
         hm_wire_put_bytes(&head, hm_dns_name_bytes(&apex));
         hm_wire_put_bytes(&head, hm_buf_view(&zone->value));
         hm_put_varint(&head, zone->checked_s);
-        zone->kept_at = now;
-        zone->is_in_write = hm_dns_secondary_files_write(
-            &dns->refresh_secondary_zones->files, zone->name, hm_buf_view(&head), zone->image);
+        zone->save_at = now;
+        zone->is_in_write = hm_dns_secondary_files_write(&dns->secondary_zones->files, zone->name,
+                                                         hm_buf_view(&head), zone->image);
     }
 }
 
 /* Handles the result of writing a zone's file. */
-static void on_kept(struct hm_module_ctx *ctx, const char *name, enum hm_status status)
+static void on_saved(struct hm_module_ctx *ctx, const char *name, enum hm_status status)
 {
     struct zone *zone = find_zone(hm_module_state(ctx), name);
     if (!zone) {
@@ -191,7 +192,7 @@ static void on_kept(struct hm_module_ctx *ctx, const char *name, enum hm_status 
 
 static struct zone *add_zone(struct hm_dns *dns, const char *name, struct hm_bytes value)
 {
-    struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+    struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     HM_SCOPED_LOCK(&secondary->lock);
     secondary->zones = hm_grow(secondary->zones, secondary->count, sizeof *secondary->zones);
     hm_index_add(&secondary->by_name, hash_name(name), (uint32_t)secondary->count);
@@ -212,11 +213,11 @@ static void load_zone(struct hm_dns *dns, const char *name)
     struct hm_dns_primaries primaries;
     struct hm_dns_name apex;
     HM_LOCAL(hm_buf, content);
-    if (!hm_dns_secondary_files_read(&dns->refresh_secondary_zones->files, name, &content)) {
+    if (!hm_dns_secondary_files_read(&dns->secondary_zones->files, name, &content)) {
         return;
     }
     struct hm_reader in = hm_reader_of(hm_buf_view(&content));
-    bool known = hm_wire_get_at_most(&in, KEPT_FORMAT) == KEPT_FORMAT;
+    bool known = hm_wire_get_at_most(&in, FILE_FORMAT_VERSION) == FILE_FORMAT_VERSION;
     struct hm_bytes wire = hm_wire_get_sized(&in, HM_DNS_NAME_MAX);
     struct hm_bytes value = hm_wire_get_sized(&in, UINT16_MAX);
     uint64_t checked_s = hm_wire_get_at_most(&in, UINT64_MAX);
@@ -238,15 +239,15 @@ static void load_zone(struct hm_dns *dns, const char *name)
     zone->expired = age_s >= expire_s;
     zone->checked_s = checked_s;
     zone->checked_at = hm_module_now(dns->ctx);
-    zone->kept_at = zone->checked_at;
+    zone->save_at = zone->checked_at;
     zone->keep_at = HM_NEVER;
     zone->expire_at = zone->expired ? HM_NEVER : zone->checked_at + (expire_s - age_s) * 1000;
-    serve(dns, zone);
+    serve_zone(dns, zone);
 }
 
 /* ---- settings ---- */
 
-static void end_zone(struct hm_dns_refresh_secondary_zones *secondary, struct zone *zone)
+static void end_zone(struct hm_dns_secondary_zones *secondary, struct zone *zone)
 {
     /* A running refresh finds no zone, and its result is dropped. */
     HM_SCOPED_LOCK(&secondary->lock);
@@ -270,7 +271,7 @@ static bool is_secondary(const struct hm_dns *dns, const char *name)
 
 static void remove_others(struct hm_dns *dns)
 {
-    struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+    struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     for (size_t i = secondary->count; i-- > 0;) {
         struct zone *zone = &secondary->zones[i];
         if (!is_secondary(dns, zone->name)) {
@@ -300,11 +301,11 @@ static void follow_settings(struct hm_dns *dns)
             continue;
         }
         if (zone) {
-            pthread_mutex_lock(&dns->refresh_secondary_zones->lock);
+            pthread_mutex_lock(&dns->secondary_zones->lock);
             hm_buf_set(&zone->value, value);
-            pthread_mutex_unlock(&dns->refresh_secondary_zones->lock);
+            pthread_mutex_unlock(&dns->secondary_zones->lock);
             zone->first = 0;
-            zone->asked = 0;
+            zone->requested = 0;
             zone->running = NULL; /* discard the result from the old primaries */
             zone->again = false;
             zone->refresh_at = hm_module_now(dns->ctx);
@@ -316,7 +317,7 @@ static void follow_settings(struct hm_dns *dns)
 
 void hm_dns_secondary_configure(struct hm_dns *dns, struct hm_dns_zone_config *configs)
 {
-    if (!dns->refresh_secondary_zones || !dns->refresh_secondary_zones->is_started) {
+    if (!dns->secondary_zones || !dns->secondary_zones->is_started) {
         return; /* the settings are not known yet */
     }
     follow_settings(dns);
@@ -327,7 +328,7 @@ void hm_dns_secondary_configure(struct hm_dns *dns, struct hm_dns_zone_config *c
             configs[i].pending = true;
             configs[i].copied = true;
             configs[i].signer = NULL;
-            configs[i].image = zone ? served(zone) : NULL;
+            configs[i].image = zone ? served_image(zone) : NULL;
         }
     }
 }
@@ -346,7 +347,7 @@ static void answer_command(struct hm_dns *dns, struct zone *zone,
     } else {
         hm_dns_reply(dns, zone->token, HM_OK, "%s has serial %u, from %s", zone->name,
                      hm_dns_image_serial(zone->image),
-                     HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->asked]));
+                     HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->requested]));
     }
     zone->token = 0;
 }
@@ -360,7 +361,7 @@ static void log_refresh(struct hm_dns *dns, const struct zone *zone,
         hm_module_log(dns->ctx, HM_LOG_INFO, "zone transferred",
                       "zone=%s serial=%u from=%s how=%s names=%zu", zone->name,
                       hm_dns_image_serial(zone->image),
-                      HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->asked]),
+                      HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->requested]),
                       how[refresh->result], hm_dns_image_name_count(zone->image));
         uint32_t rounds = hm_nsec3_rounds(hm_nsec3_parameters(zone->image));
         if (rounds > HM_NSEC3_ROUNDS_MAX) {
@@ -379,14 +380,15 @@ static void log_refresh(struct hm_dns *dns, const struct zone *zone,
 
 /* Returns the end of an interval, shortened by up to 25% of jitter so that the nodes do not
  * query a primary at the same time. */
-static hm_ms later(struct hm_dns_refresh_secondary_zones *secondary, hm_ms now, uint32_t seconds)
+static hm_ms jittered_deadline(struct hm_dns_secondary_zones *secondary, hm_ms now,
+                               uint32_t seconds)
 {
     hm_ms ms = (hm_ms)(seconds ? hm_min(seconds, TIME_MAX_S) : 1) * 1000;
     return now + ms - hm_random_below(&secondary->random, ms / 4);
 }
 
-static void take_good(struct hm_dns *dns, struct zone *zone, struct hm_dns_refresh *refresh,
-                      hm_ms now)
+static void handle_success(struct hm_dns *dns, struct zone *zone, struct hm_dns_refresh *refresh,
+                           hm_ms now)
 {
     bool fresh = refresh->result != HM_DNS_REFRESH_SAME;
     bool was_expired = zone->expired;
@@ -401,12 +403,12 @@ static void take_good(struct hm_dns *dns, struct zone *zone, struct hm_dns_refre
     zone->checked_at = now;
     zone->checked_s = hm_dns_time_ms() / 1000;
     zone->expire_at = now + expire_ms;
-    zone->refresh_at = later(dns->refresh_secondary_zones, now, soa_time(zone, REFRESH_AT));
-    if (fresh || now - zone->kept_at > expire_ms / KEEP_PART) {
-        zone->keep_at = zone->kept_at ? zone->kept_at + KEEP_MS : now;
+    zone->refresh_at = jittered_deadline(dns->secondary_zones, now, soa_time(zone, REFRESH_AT));
+    if (fresh || now - zone->save_at > expire_ms / SAVE_FRACTION) {
+        zone->keep_at = zone->save_at ? zone->save_at + KEEP_MS : now;
     }
     if (fresh || was_expired) {
-        serve(dns, zone);
+        serve_zone(dns, zone);
     }
 }
 
@@ -418,31 +420,32 @@ static bool gives_way(const struct zone *zone, hm_ms now)
            (zone->expired || now + (hm_ms)soa_time(zone, RETRY_AT) * 1000 >= zone->expire_at);
 }
 
-static void take_failure(struct hm_dns *dns, struct zone *zone, hm_ms now)
+static void handle_failure(struct hm_dns *dns, struct zone *zone, hm_ms now)
 {
     uint32_t retry_s = zone->image ? soa_time(zone, RETRY_AT) : 1U << hm_min(zone->failures, 6u);
     zone->failures++;
-    zone->refresh_at = later(dns->refresh_secondary_zones, now,
-                             served(zone) ? retry_s : hm_min(retry_s, SILENT_RETRY_MAX_S));
+    zone->refresh_at =
+        jittered_deadline(dns->secondary_zones, now,
+                          served_image(zone) ? retry_s : hm_min(retry_s, SILENT_RETRY_MAX_S));
 }
 
-static void take_answer(struct hm_dns *dns, struct zone *zone, struct hm_dns_refresh *refresh,
-                        hm_ms now)
+static void handle_reply(struct hm_dns *dns, struct zone *zone, struct hm_dns_refresh *refresh,
+                         hm_ms now)
 {
     zone->running = NULL;
-    zone->asked = refresh->asked;
+    zone->requested = refresh->requested;
     zone->is_later = refresh->result == HM_DNS_REFRESH_FAILED && refresh->is_earlier;
     if (refresh->result == HM_DNS_REFRESH_FAILED) {
-        take_failure(dns, zone, now);
+        handle_failure(dns, zone, now);
     } else {
-        take_good(dns, zone, refresh, now);
+        handle_success(dns, zone, refresh, now);
     }
     log_refresh(dns, zone, refresh);
     hm_buf_set(&zone->why, hm_buf_view(&refresh->why));
     answer_command(dns, zone, refresh);
     if (refresh->result > HM_DNS_REFRESH_SAME && refresh->primaries.count > 1) {
         /* Another primary may have a still newer version. */
-        zone->first = (refresh->asked + 1) % refresh->primaries.count;
+        zone->first = (refresh->requested + 1) % refresh->primaries.count;
         zone->again = true;
     }
     zone->refresh_at = zone->again ? zone->started_at + NOTIFIED_MS : zone->refresh_at;
@@ -450,13 +453,13 @@ static void take_answer(struct hm_dns *dns, struct zone *zone, struct hm_dns_ref
 }
 
 /* Takes the result of a refresh, in the node's thread. `ctx` is NULL if the node has stopped. */
-static void take_result(struct hm_module_ctx *ctx, void *argument)
+static void handle_result(struct hm_module_ctx *ctx, void *argument)
 {
     struct running *running = argument;
     struct hm_dns_refresh *refresh = running->refresh;
     if (ctx) {
         struct hm_dns *dns = hm_module_state(ctx);
-        struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+        struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
         hm_ms now = hm_module_now(ctx);
         (void)pthread_join(running->thread, NULL);
         for (size_t i = 0; i < REFRESHES_MAX; i++) {
@@ -465,7 +468,7 @@ static void take_result(struct hm_module_ctx *ctx, void *argument)
         secondary->results[refresh->result]++;
         struct zone *zone = find_zone(dns, HM_DNS_NAME_TEXT(&refresh->zone));
         if (zone && zone->running == running) {
-            take_answer(dns, zone, refresh, now);
+            handle_reply(dns, zone, refresh, now);
         }
         hm_module_wake(ctx, now);
     }
@@ -477,7 +480,7 @@ static void *run_refresh(void *argument)
 {
     struct running *running = argument;
     hm_dns_refresh_run(running->refresh);
-    bool posted = hm_module_post(running->ctx, take_result, running);
+    bool posted = hm_module_post(running->ctx, handle_result, running);
     HM_ASSERT(posted);
     return NULL;
 }
@@ -503,7 +506,7 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
     for (size_t i = 0; i < refresh->primaries.count; i++) {
         (void)hm_dns_listening_source(dns, &refresh->primaries.addresses[i], &refresh->from[i]);
     }
-    refresh->stop_fd = dns->refresh_secondary_zones->stop_fd;
+    refresh->stop_fd = dns->secondary_zones->stop_fd;
     struct running *running = hm_alloc(1, sizeof *running);
     *running = (struct running){.refresh = refresh, .ctx = dns->ctx};
     bool started = find_key(dns, &refresh->primaries.key, &refresh->key) &&
@@ -514,7 +517,7 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
         zone->running = running;
         return;
     }
-    take_failure(dns, zone, now);
+    handle_failure(dns, zone, now);
     const char *key = HM_DNS_NAME_TEXT(&refresh->primaries.key);
     hm_buf_clear(&zone->why);
     hm_buf_printf(&zone->why,
@@ -527,27 +530,27 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
 }
 
 /* Finds a free slot for a refresh. Returns NULL if all are in use. */
-static struct running **free_slot(struct hm_dns_refresh_secondary_zones *secondary)
+static struct running **free_slot(struct hm_dns_secondary_zones *secondary)
 {
     return HM_FIND(secondary->running, REFRESHES_MAX, slot, !*slot);
 }
 
-static void expire(struct hm_dns *dns, struct zone *zone)
+static void expire_zone(struct hm_dns *dns, struct zone *zone)
 {
     zone->expired = true;
     zone->expire_at = HM_NEVER;
     hm_module_log(dns->ctx, HM_LOG_ERROR, "zone expired",
                   "zone=%s answers=SERVFAIL reason=\"%.*s\"", zone->name, HM_TEXT(zone->why));
-    serve(dns, zone);
+    serve_zone(dns, zone);
 }
 
 static void look_at_zones(struct hm_dns *dns, hm_ms now)
 {
-    struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+    struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     HM_EACH(secondary->zones, secondary->count, zone) {
         struct running **slot;
         if (now >= zone->expire_at) {
-            expire(dns, zone);
+            expire_zone(dns, zone);
         }
         if (now >= zone->keep_at) {
             keep_zone(dns, zone, now);
@@ -560,7 +563,7 @@ static void look_at_zones(struct hm_dns *dns, hm_ms now)
 
 static hm_ms zones_deadline(const struct hm_dns *dns)
 {
-    struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+    struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     hm_ms next = HM_NEVER;
     bool has_slot = free_slot(secondary) != NULL;
     HM_EACH(secondary->zones, secondary->count, zone) {
@@ -580,7 +583,7 @@ struct notification {
     char zone[HM_DNS_NAME_TEXT_BYTES];
 };
 
-static void hear_notification(struct hm_module_ctx *ctx, void *argument)
+static void on_notify_posted(struct hm_module_ctx *ctx, void *argument)
 {
     struct notification *notification = argument;
     struct hm_dns *dns = ctx ? hm_module_state(ctx) : NULL;
@@ -595,19 +598,18 @@ static void hear_notification(struct hm_module_ctx *ctx, void *argument)
         zone->again = zone->running != NULL;
         zone->refresh_at = hm_max(zone->started_at + NOTIFIED_MS, hm_module_now(ctx));
         hm_module_wake(ctx, hm_module_now(ctx));
-        HM_SCOPED_LOCK(&dns->refresh_secondary_zones->lock);
-        zone->told = zone->told_refused = false;
+        HM_SCOPED_LOCK(&dns->secondary_zones->lock);
+        zone->reported = zone->refusal_posted = false;
     }
     hm_free(notification);
 }
 
 /* Handles a NOTIFY in a server thread. Forged messages can trigger at most one refresh per
  * second. */
-static bool take_notification(struct hm_dns_notified *notified, const struct hm_dns_name *apex,
-                              const struct hm_addr *from, const struct hm_dns_name *key)
+static bool handle_notification(struct hm_dns_notified *notified, const struct hm_dns_name *apex,
+                                const struct hm_addr *from, const struct hm_dns_name *key)
 {
-    struct hm_dns_refresh_secondary_zones *secondary =
-        (struct hm_dns_refresh_secondary_zones *)(void *)notified;
+    struct hm_dns_secondary_zones *secondary = (struct hm_dns_secondary_zones *)(void *)notified;
     struct notification *notification = hm_alloc(1, sizeof *notification);
     bool taken = false;
     (void)hm_dns_name_format(apex, notification->zone);
@@ -620,17 +622,17 @@ static bool take_notification(struct hm_dns_notified *notified, const struct hm_
         taken = primary || (key && hm_dns_name_equal(key, &primaries.key));
         notification->primary = primary ? (size_t)(primary - primaries.addresses) : 0;
     }
-    bool is_new = taken && !zone->told;
+    bool is_new = taken && !zone->reported;
     if (is_new) {
-        zone->told = true;
+        zone->reported = true;
     } else if (zone && !taken) {
-        is_new = !zone->told_refused;
-        zone->told_refused = true;
+        is_new = !zone->refusal_posted;
+        zone->refusal_posted = true;
         notification->refused = *from;
     }
     pthread_mutex_unlock(&secondary->lock);
     if (is_new) {
-        bool posted = hm_module_post(secondary->ctx, hear_notification, notification);
+        bool posted = hm_module_post(secondary->ctx, on_notify_posted, notification);
         HM_ASSERT(posted);
     } else {
         hm_free(notification);
@@ -640,25 +642,25 @@ static bool take_notification(struct hm_dns_notified *notified, const struct hm_
 
 /* ---- `hivemind dns transfer` ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_dns_forget_ask ask;
-    if (question->number != HM_DNS_ASK_TRANSFER ||
-        !hm_dns_forget_ask_read(question->body, NULL, &ask)) {
+    struct hm_dns_zone_operation ask;
+    if (request->number != HM_DNS_REQUEST_TRANSFER ||
+        !hm_dns_zone_operation_read(request->body, NULL, &ask)) {
         return false;
     }
     HM_LOCAL(hm_arena, arena);
     struct zone *zone = find_zone(dns, hm_dns_text(&arena, ask.zone));
 
-    hm_dns_notify_peers(dns, question);
+    hm_dns_notify_peers(dns, request);
     if (!zone || zone->token) {
-        hm_dns_reply(dns, question->token, zone ? HM_BUSY : HM_NOT_FOUND, "%s",
+        hm_dns_reply(dns, request->token, zone ? HM_BUSY : HM_NOT_FOUND, "%s",
                      zone ? "a transfer of this zone is already in progress"
                           : "this node has no such secondary zone. Run `hivemind dns zones` to "
                             "list the secondary zones and their nodes");
         return true;
     }
-    zone->token = question->token;
+    zone->token = request->token;
     zone->whole = true;
     zone->again = zone->running != NULL;
     zone->refresh_at = hm_module_now(dns->ctx);
@@ -672,19 +674,19 @@ static void init_secondary(struct hm_dns *dns)
     uint64_t seed;
     ssize_t random = getrandom(&seed, sizeof seed, 0);
     HM_ASSERT(random == sizeof seed);
-    dns->notified = &dns->refresh_secondary_zones->notified;
-    dns->notified->take = take_notification;
-    dns->refresh_secondary_zones->ctx = dns->ctx;
-    pthread_mutex_init(&dns->refresh_secondary_zones->lock, NULL);
-    dns->refresh_secondary_zones->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    hm_random_init(&dns->refresh_secondary_zones->random, seed);
+    dns->notified = &dns->secondary_zones->notified;
+    dns->notified->deliver = handle_notification;
+    dns->secondary_zones->ctx = dns->ctx;
+    pthread_mutex_init(&dns->secondary_zones->lock, NULL);
+    dns->secondary_zones->stop_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    hm_random_init(&dns->secondary_zones->random, seed);
 }
 
 static enum hm_status start_secondary(struct hm_dns *dns, struct hm_buf *)
 {
-    struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+    struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     secondary->files.ctx = dns->ctx;
-    secondary->files.written = on_kept;
+    secondary->files.written = on_saved;
     hm_dns_secondary_files_start(&secondary->files);
     for (size_t i = 0; i < dns->zones.count; i++) {
         load_zone(dns, dns->zones.items[i].name);
@@ -694,16 +696,16 @@ static enum hm_status start_secondary(struct hm_dns *dns, struct hm_buf *)
     return HM_OK;
 }
 
-static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     if (hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
         follow_settings(dns);
     }
     for (size_t i = 0;
          note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) &&
-         i < dns->refresh_secondary_zones->count;
+         i < dns->secondary_zones->count;
          i++) {
-        struct zone *zone = &dns->refresh_secondary_zones->zones[i];
+        struct zone *zone = &dns->secondary_zones->zones[i];
         /* The refresh may have failed because the key was missing. */
         if (zone->failures && primaries_of(zone).key.size) {
             zone->refresh_at = hm_module_now(dns->ctx);
@@ -711,7 +713,7 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
     }
 }
 
-static void describe(const struct zone *zone, hm_ms now, struct hm_buf *text)
+static void describe_zone(const struct zone *zone, hm_ms now, struct hm_buf *text)
 {
     if (!zone->image) {
         hm_buf_append_text(text, "not transferred yet, returning SERVFAIL");
@@ -737,27 +739,27 @@ static void describe(const struct zone *zone, hm_ms now, struct hm_buf *text)
     }
 }
 
-static void tell_transfers(struct hm_dns *dns, json_t *states)
+static void report_transfers(struct hm_dns *dns, json_t *states)
 {
     hm_ms now = hm_module_now(dns->ctx);
-    size_t count = dns->refresh_secondary_zones->count,
-           told = 0; /* zones with a problem come first */
-    for (size_t i = 0; i < 2 * count && told < STATES_TOLD_MAX; i++) {
-        const struct zone *zone = &dns->refresh_secondary_zones->zones[i % count];
+    size_t count = dns->secondary_zones->count, reported = 0; /* zones with a problem come first */
+    for (size_t i = 0; i < 2 * count && reported < STATES_PER_REPLY_MAX; i++) {
+        const struct zone *zone = &dns->secondary_zones->zones[i % count];
         if ((zone->why.size > 0) != (i < count)) {
             continue;
         }
-        told++;
+        reported++;
         struct hm_dns_primaries primaries = primaries_of(zone);
-        json_t *entry = hm_dns_transfer_from(states, zone->name, &primaries.addresses[zone->asked]);
+        json_t *entry =
+            hm_dns_transfer_from(states, zone->name, &primaries.addresses[zone->requested]);
         HM_LOCAL(hm_buf, text);
-        describe(zone, now, &text);
+        describe_zone(zone, now, &text);
         hm_dns_transfer_log(entry, "state", "%.*s", HM_TEXT(text));
         if (zone->image) {
             json_object_set_new(entry, "serial", json_integer(hm_dns_image_serial(zone->image)));
             hm_dns_transfer_time(entry, "time", zone->checked_s * 1000);
         }
-        if (served(zone)) {
+        if (served_image(zone)) {
             hm_dns_transfer_time(entry, "expires",
                                  hm_dns_time_ms() + zone->expire_at - hm_min(now, zone->expire_at));
         }
@@ -767,7 +769,7 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
     }
 }
 
-static void tell_metrics(struct hm_dns *dns)
+static void report_metrics(struct hm_dns *dns)
 {
     static const struct hm_metric refreshes = {"hivemind_dns_refreshes_total",
                                                "Refresh attempts for secondary zones, by result",
@@ -789,36 +791,36 @@ static void tell_metrics(struct hm_dns *dns)
         [HM_DNS_REFRESH_CHANGES] = "ixfr",
         [HM_DNS_REFRESH_WHOLE] = "axfr",
     };
-    const struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+    const struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     uint64_t count = 0;
     for (size_t i = 0; i < HM_COUNT(results); i++) {
         const struct hm_metric_label label = {"result", results[i]};
         hm_module_metric(dns->ctx, &refreshes, &label, 1, secondary->results[i]);
     }
     for (size_t i = 0; i < secondary->count; i++) {
-        count += served(&secondary->zones[i]) == NULL;
+        count += served_image(&secondary->zones[i]) == NULL;
     }
     hm_module_metric(dns->ctx, &silent, NULL, 0, count);
     HM_EACH(secondary->zones, secondary->count, zone) {
         const struct hm_metric_label label = {"zone", zone->name};
         hm_ms now = hm_module_now(dns->ctx);
-        if (secondary->count > HM_DNS_CLUSTER_ZONES_MAX && served(zone) && !zone->failures) {
+        if (secondary->count > HM_DNS_CLUSTER_ZONES_MAX && served_image(zone) && !zone->failures) {
             continue; /* with many zones, report only those with problems */
         }
-        hm_module_metric(dns->ctx, &expires, &label, 1,
-                         served(zone) ? (zone->expire_at - hm_min(now, zone->expire_at)) / 1000
-                                      : 0);
+        hm_module_metric(
+            dns->ctx, &expires, &label, 1,
+            served_image(zone) ? (zone->expire_at - hm_min(now, zone->expire_at)) / 1000 : 0);
         hm_module_metric(dns->ctx, &failures, &label, 1, zone->failures);
     }
 }
 
 static void end_all(struct hm_dns *dns)
 {
-    struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
+    struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     uint64_t one = 1;
     (void)!write(secondary->stop_fd, &one, sizeof one);
     for (size_t i = 0; i < REFRESHES_MAX; i++) {
-        if (secondary->running[i]) { /* freed by take_result, which the thread has posted */
+        if (secondary->running[i]) { /* freed by handle_result, which the thread has posted */
             (void)pthread_join(secondary->running[i]->thread, NULL);
         }
     }
@@ -838,15 +840,15 @@ static void end_all(struct hm_dns *dns)
     hm_index_fini(&secondary->by_name);
 }
 
-const struct hm_dns_subsystem hm_dns_part_refresh_secondary_zones = {
-    .keeps = HM_DNS_KEEPS(refresh_secondary_zones),
+const struct hm_dns_subsystem hm_dns_subsystem_secondary_zones = {
+    .keeps = HM_DNS_STATE(secondary_zones),
     .init = init_secondary,
     .start = start_secondary,
-    .changed = see_change,
-    .asked = take_question,
+    .changed = on_change,
+    .requested = handle_request,
     .tick = look_at_zones,
     .deadline = zones_deadline,
-    .metrics = tell_metrics,
-    .transfers = tell_transfers,
+    .metrics = report_metrics,
+    .transfers = report_transfers,
     .fini = end_all,
 };

@@ -12,12 +12,12 @@
 
 /* A notified secondary should transfer the zone promptly. Another node may have notified it
  * slightly earlier than this node. */
-#define TAKEN_WITHIN_S  60
-#define TAKEN_EARLIER_S 2
+#define TRANSFER_WITHIN_S  60
+#define TRANSFER_EARLIER_S 2
 /* Limit on pairwise comparisons per reply; enough for 2,000 entries that are all late. */
 #define COMPARISONS_MAX 4000000u
 /* Limit on healthy transfers shown by `hivemind status`. `hivemind dns zones` lists all. */
-#define GOOD_TOLD_MAX 64u
+#define HEALTHY_SHOWN_MAX 64u
 
 /* ---- entries ---- */
 
@@ -117,14 +117,14 @@ static void add_states(json_t *all, const struct hm_name *node, json_t *states)
 
 static bool add_answer(json_t *all, const struct hm_name *node, const struct hm_reply *reply)
 {
-    json_t *told = reply->status == HM_OK
-                       ? json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL)
-                       : NULL;
-    if (!json_is_array(told)) {
-        json_decref(told);
-        told = json_pack("[{s:s%}]", "problem", reply->reason.data, reply->reason.size);
+    json_t *reported = reply->status == HM_OK
+                           ? json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL)
+                           : NULL;
+    if (!json_is_array(reported)) {
+        json_decref(reported);
+        reported = json_pack("[{s:s%}]", "problem", reply->reason.data, reply->reason.size);
     }
-    add_states(all, node, told);
+    add_states(all, node, reported);
     return false;
 }
 
@@ -141,7 +141,7 @@ static bool are_same_machine(const json_t *one, const json_t *other)
  * transferred the zone from any node since the change. An unresponsive node may have sent the
  * zone. So may a node without a recorded change: it restarted after the change and lost its
  * history. */
-static bool may_have_taken(const json_t *states, const json_t *entry)
+static bool may_have_transferred(const json_t *states, const json_t *entry)
 {
     json_int_t changed_s = json_integer_value(json_object_get(entry, "changed_s"));
     size_t i;
@@ -149,7 +149,7 @@ static bool may_have_taken(const json_t *states, const json_t *entry)
     json_array_foreach(states, i, other) {
         const json_t *quiet = json_object_get(other, "quiet_s");
         bool may_have =
-            quiet ? json_integer_value(quiet) <= changed_s + TAKEN_EARLIER_S
+            quiet ? json_integer_value(quiet) <= changed_s + TRANSFER_EARLIER_S
                   : !json_object_get(other, "changed_s") && !*hm_json_text_at(other, "problem");
         bool is_silent =
             !*hm_json_text_at(other, "zone"); /* placeholder for an unresponsive node */
@@ -170,9 +170,9 @@ void hm_dns_transfer_judge(json_t *states)
     size_t judged = 0; /* bounds the quadratic work on entries from peers */
     json_array_foreach(states, i, entry) {
         const json_t *changed = json_object_get(entry, "changed_s");
-        if (changed && json_integer_value(changed) > TAKEN_WITHIN_S &&
+        if (changed && json_integer_value(changed) > TRANSFER_WITHIN_S &&
             judged++ * json_array_size(states) < COMPARISONS_MAX &&
-            !may_have_taken(states, entry)) {
+            !may_have_transferred(states, entry)) {
             hm_dns_transfer_log(entry, "problem",
                                 "the secondary was notified of a change but has not transferred "
                                 "it. Allow it to reach TCP port 53 of the DNS servers, and check "
@@ -192,18 +192,18 @@ static void answer_states(struct hm_dns *dns, uint64_t token, json_t *all)
 }
 
 /* Replies to a command with the states of all nodes, or to a peer with the local states only. */
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
     static const struct hm_dns_survey survey = {add_answer, answer_states};
-    if (question->number != HM_DNS_REQUEST_TRANSFERS || !dns->complete) {
+    if (request->number != HM_DNS_REQUEST_TRANSFERS || !dns->complete) {
         return false;
     }
-    if (hm_dns_is_from_peer(dns, question)) {
-        hm_dns_reply_json(dns, question->token, list_states(dns));
+    if (hm_dns_is_from_peer(dns, request)) {
+        hm_dns_reply_json(dns, request->token, list_states(dns));
     } else {
         json_t *all = json_array();
         add_states(all, hm_module_name(dns->ctx), list_states(dns));
-        hm_dns_ask_peers(dns, question, &survey, all);
+        hm_dns_query_peers(dns, request, &survey, all);
     }
     return true;
 }
@@ -211,7 +211,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_role_request *ques
 /* ---- role hooks ---- */
 
 /* Reports this node's transfers in `hivemind status`: all failing ones, and some healthy ones. */
-static void tell_facts(struct hm_dns *dns)
+static void report_status_fields(struct hm_dns *dns)
 {
     json_t *states = list_states(dns);
     size_t i;
@@ -223,7 +223,7 @@ static void tell_facts(struct hm_dns *dns)
         const char *problem = hm_json_text_at(entry, "problem");
         const json_t *serial = json_object_get(entry, "serial");
         HM_LOCAL(hm_buf, text);
-        if (!*problem && good++ >= GOOD_TOLD_MAX) {
+        if (!*problem && good++ >= HEALTHY_SHOWN_MAX) {
             continue;
         }
         snprintf(key, sizeof key, "dns.transfer.%s%s%s", hm_json_text_at(entry, "zone"),
@@ -238,7 +238,7 @@ static void tell_facts(struct hm_dns *dns)
     json_decref(states);
 }
 
-const struct hm_dns_subsystem hm_dns_part_transfer_states = {
-    .asked = take_question,
-    .status = tell_facts,
+const struct hm_dns_subsystem hm_dns_subsystem_transfer_states = {
+    .requested = handle_request,
+    .status = report_status_fields,
 };

@@ -7,7 +7,8 @@
 
 #include <string.h>
 
-/* Below HM_DNS_OWN_NAMES_MAX, so that `dns add` still works after updates have filled the zone. */
+/* Below HM_DNS_STATIC_NAMES_MAX, so that `dns add` still works after updates have filled the zone.
+ */
 #define HM_DNS_UPDATE_NAMES_MAX 9000u
 
 /* Limit for the names: a write has at most 256 conditions, and as many changes. */
@@ -23,12 +24,12 @@ struct hm_dns_batch_name {
     /* Types whose records come from the cluster or a file, and cannot be changed. */
     uint16_t others[OTHERS_MAX];
     size_t other_count;
-    bool changes;          /* false: the name is only read, which needs a condition */
-    size_t size;           /* size of its records, if it changes */
-    size_t changed_by;     /* number of the last update that changed it; 0: none */
-    struct hm_dns_own own; /* its records before that update */
+    bool changes;             /* false: the name is only read, which needs a condition */
+    size_t size;              /* size of its records, if it changes */
+    size_t changed_by;        /* number of the last update that changed it; 0: none */
+    struct hm_dns_static own; /* its records before that update */
     size_t own_size;
-    bool own_changes;
+    bool static_changes;
 };
 
 /* State of an update during validation. */
@@ -48,7 +49,7 @@ static bool is_contested(const struct hm_dns_contested *contested, uint64_t hash
     return HM_FIND(contested->names, contested->count, name, *name == hash) != NULL;
 }
 
-static bool refuse(struct judged *judged, enum hm_dns_rcode rcode, const char *why)
+static bool reject_update(struct judged *judged, enum hm_dns_rcode rcode, const char *why)
 {
     judged->rcode = rcode;
     if (why) {
@@ -65,7 +66,7 @@ static bool put_off(struct judged *judged)
 
 /* ---- names ---- */
 
-static bool is_same_set(const struct hm_dns_image_set *set, const struct hm_dns_own_set *own)
+static bool is_same_set(const struct hm_dns_image_set *set, const struct hm_dns_static_set *own)
 {
     bool same = own && own->count == set->count;
     for (uint32_t i = 0; same && i < set->count; i++) {
@@ -80,7 +81,7 @@ static void find_others(struct hm_dns_batch_name *name)
 {
     for (uint32_t i = 0; name->committed && i < name->committed->set_count; i++) {
         const struct hm_dns_image_set *set = &name->committed->sets[i];
-        if (!is_same_set(set, hm_dns_own_find(&name->change.own, set->type)) &&
+        if (!is_same_set(set, hm_dns_static_find(&name->change.own, set->type)) &&
             name->other_count < OTHERS_MAX) {
             name->others[name->other_count++] = set->type;
         }
@@ -103,7 +104,8 @@ static struct hm_dns_batch_name *find_name(const struct hm_dns_update_batch *bat
 
 /* Finds a name in the batch, or adds it. Returns NULL if the update does not fit into this
  * batch. */
-static struct hm_dns_batch_name *take_name(struct judged *judged, const struct hm_dns_name *name)
+static struct hm_dns_batch_name *find_or_add_name(struct judged *judged,
+                                                  const struct hm_dns_name *name)
 {
     struct hm_dns_update_batch *batch = judged->batch;
     uint64_t hash = hm_hash(0, hm_dns_name_bytes(name));
@@ -120,7 +122,7 @@ static struct hm_dns_batch_name *take_name(struct judged *judged, const struct h
         batch->is_full = batch->update_count > 0;
         (void)(batch->update_count
                    ? put_off(judged)
-                   : refuse(judged, HM_DNS_REFUSED, "more than 250 names in one update"));
+                   : reject_update(judged, HM_DNS_REFUSED, "more than 250 names in one update"));
         return NULL;
     }
     taken = hm_arena_alloc(&batch->arena, 1, sizeof *taken);
@@ -144,14 +146,14 @@ static struct hm_dns_batch_name *take_name(struct judged *judged, const struct h
 /* Saves the records of a name before an update changes it for the first time. */
 static void keep_before(struct judged *judged, struct hm_dns_batch_name *name)
 {
-    struct hm_dns_own *own = &name->change.own;
+    struct hm_dns_static *own = &name->change.own;
     if (name->changed_by == judged->number) {
         return;
     }
     name->changed_by = judged->number;
     name->own = *own;
     name->own_size = name->size;
-    name->own_changes = name->changes;
+    name->static_changes = name->changes;
     name->changes = true;
     HM_EACH(own->sets, own->count, set) {
         struct hm_bytes *copy = hm_arena_alloc(&judged->batch->arena, set->count, sizeof *copy);
@@ -172,7 +174,7 @@ static void restore_names(struct judged *judged, size_t name_count)
             batch->bytes -= name->size;
             name->change.own = name->own;
             name->size = name->own_size;
-            name->changes = name->own_changes;
+            name->changes = name->static_changes;
             name->changed_by = 0;
         }
     }
@@ -192,10 +194,10 @@ static bool has_set(const struct judged *judged, const struct hm_dns_batch_name 
                                 : hm_dns_image_find_set(name->committed, type) != NULL;
 }
 
-static struct hm_dns_batch_name *take_condition(struct judged *judged,
-                                                const struct hm_dns_name *name)
+static struct hm_dns_batch_name *check_prerequisite(struct judged *judged,
+                                                    const struct hm_dns_name *name)
 {
-    struct hm_dns_batch_name *taken = take_name(judged, name);
+    struct hm_dns_batch_name *taken = find_or_add_name(judged, name);
     /* Changed by a previous update of the batch, which is not committed yet. */
     if (taken && taken->changes) {
         (void)put_off(judged);
@@ -207,14 +209,14 @@ static struct hm_dns_batch_name *take_condition(struct judged *judged,
 static bool check_exists(struct judged *judged, const struct hm_dns_update_record *record)
 {
     bool wanted = record->rr_class == HM_DNS_CLASS_ANY;
-    struct hm_dns_batch_name *name = take_condition(judged, &record->name);
+    struct hm_dns_batch_name *name = check_prerequisite(judged, &record->name);
     if (!name || has_set(judged, name, record->type) == wanted) {
         return name != NULL;
     }
-    return refuse(judged,
-                  record->type == HM_DNS_ANY ? (wanted ? HM_DNS_NXDOMAIN : HM_DNS_YXDOMAIN)
-                                             : (wanted ? HM_DNS_NXRRSET : HM_DNS_YXRRSET),
-                  NULL);
+    return reject_update(judged,
+                         record->type == HM_DNS_ANY ? (wanted ? HM_DNS_NXDOMAIN : HM_DNS_YXDOMAIN)
+                                                    : (wanted ? HM_DNS_NXRRSET : HM_DNS_YXRRSET),
+                         NULL);
 }
 
 static int compare_sets(const struct hm_dns_update_record *a, const struct hm_dns_update_record *b)
@@ -236,7 +238,7 @@ static int compare_records(const void *a, const void *b)
 static size_t compare_set(struct judged *judged, const struct hm_dns_update_record *const *records,
                           size_t count)
 {
-    const struct hm_dns_batch_name *name = take_condition(judged, &records[0]->name);
+    const struct hm_dns_batch_name *name = check_prerequisite(judged, &records[0]->name);
     const struct hm_dns_image_set *set =
         name ? hm_dns_image_find_set(name->committed, records[0]->type) : NULL;
     uint32_t matched = 0;
@@ -269,7 +271,7 @@ static bool check_prerequisites(struct judged *judged, const struct hm_dns_updat
         size_t same = compare_set(judged, sets + at, count - at);
         if (same == 0) {
             return !judged->later && judged->rcode == HM_DNS_NOERROR
-                       ? refuse(judged, HM_DNS_NXRRSET, NULL)
+                       ? reject_update(judged, HM_DNS_NXRRSET, NULL)
                        : false;
         }
         at += same;
@@ -285,7 +287,7 @@ static bool refuse_others(struct judged *judged, const struct hm_dns_batch_name 
         judged->why,
         "%s has records of this type from the cluster or from a file, which updates cannot change",
         name->change.text);
-    return refuse(judged, HM_DNS_REFUSED, NULL);
+    return reject_update(judged, HM_DNS_REFUSED, NULL);
 }
 
 /* Returns true if an added record must be ignored (section 3.4.2.2): a CNAME beside other
@@ -293,9 +295,9 @@ static bool refuse_others(struct judged *judged, const struct hm_dns_batch_name 
 static bool is_passed_over(const struct judged *judged, struct hm_dns_batch_name *name,
                            const struct hm_dns_update_record *record)
 {
-    struct hm_dns_own *own = &name->change.own;
+    struct hm_dns_static *own = &name->change.own;
     bool is_apex = hm_dns_name_equal(&record->name, &judged->zone->apex);
-    bool has_cname = hm_dns_own_find(own, HM_DNS_CNAME);
+    bool has_cname = hm_dns_static_find(own, HM_DNS_CNAME);
     if (record->type == HM_DNS_SOA && is_apex && record->rdata.size > HM_DNS_SOA_NUMBERS_SIZE) {
         return !hm_dns_serial_before(hm_dns_image_serial(judged->zone->image),
                                      hm_dns_soa_serial(record->rdata));
@@ -318,11 +320,11 @@ static bool add_record(struct judged *judged, struct hm_dns_batch_name *name,
         return refuse_others(judged, name);
     }
     change->type = record->type;
-    change->ttl = hm_min(record->ttl, HM_DNS_OWN_TTL_MAX);
+    change->ttl = hm_min(record->ttl, HM_DNS_STATIC_TTL_MAX);
     change->rdata = record->rdata;
     if (record->type == HM_DNS_CNAME ||
         record->type == HM_DNS_DNAME) { /* a new one replaces the old one */
-        (void)hm_dns_own_remove(&change->own, record->type, (struct hm_bytes){0});
+        (void)hm_dns_static_remove(&change->own, record->type, (struct hm_bytes){0});
     }
     bool added =
         hm_dns_name_change_check_data(change) == HM_OK && hm_dns_name_change_add(change) == HM_OK;
@@ -330,19 +332,20 @@ static bool add_record(struct judged *judged, struct hm_dns_batch_name *name,
     hm_buf_fini(&change->why);
     name->size += record->rdata.size;
     judged->batch->bytes += record->rdata.size;
-    return (added && name->size <= HM_DNS_OWN_BYTES_MAX) || refuse(judged, HM_DNS_REFUSED, NULL);
+    return (added && name->size <= HM_DNS_STATIC_BYTES_MAX) ||
+           reject_update(judged, HM_DNS_REFUSED, NULL);
 }
 
 /* Removes static records. Deleting a name or an RRset does not remove the NS records at the apex
  * (section 3.4.2.3). */
-static void remove_own(struct hm_dns_own *own, const struct hm_dns_update_record *record,
-                       bool keeps_servers)
+static void remove_static(struct hm_dns_static *own, const struct hm_dns_update_record *record,
+                          bool keeps_servers)
 {
     for (uint32_t i = own->count; i-- > 0;) {
         uint16_t type = own->sets[i].type;
         if ((record->type == HM_DNS_ANY || record->type == type) &&
             !(keeps_servers && type == HM_DNS_NS)) {
-            (void)hm_dns_own_remove(own, type, record->rdata);
+            (void)hm_dns_static_remove(own, type, record->rdata);
         }
     }
 }
@@ -350,29 +353,29 @@ static void remove_own(struct hm_dns_own *own, const struct hm_dns_update_record
 static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name,
                            const struct hm_dns_update_record *record)
 {
-    const struct hm_dns_own_set *servers = hm_dns_own_find(&name->change.own, HM_DNS_NS);
+    const struct hm_dns_static_set *servers = hm_dns_static_find(&name->change.own, HM_DNS_NS);
     bool is_apex = hm_dns_name_equal(&record->name, &judged->zone->apex);
     bool is_all = record->type == HM_DNS_ANY;
     bool is_whole = record->rr_class == HM_DNS_CLASS_ANY;
-    bool is_own_server = /* a static NS record, not one of the cluster's */
+    bool is_static_server = /* a static NS record, not one of the cluster's */
         is_apex && !is_whole && servers &&
         HM_FIND(servers->rdata, servers->count, one, hm_bytes_equal(*one, record->rdata));
     for (size_t i = 0; i < name->other_count; i++) {
         bool stays =
             is_apex && name->others[i] == HM_DNS_NS &&
-            (is_whole || is_own_server ||
+            (is_whole || is_static_server ||
              hm_dns_image_find_set(name->committed, HM_DNS_NS)->count == 1); /* section 3.4.2.4 */
         if (!stays && (is_all || name->others[i] == record->type)) {
             return refuse_others(judged, name);
         }
     }
-    remove_own(&name->change.own, record, is_apex && is_whole);
+    remove_static(&name->change.own, record, is_apex && is_whole);
     return true;
 }
 
 /* Returns true if the key may change the record's type or, when all records are removed, every
  * type at the name. */
-static bool is_granted(const struct judged *judged, struct hm_dns_own *own,
+static bool is_granted(const struct judged *judged, struct hm_dns_static *own,
                        const struct hm_dns_update_record *record)
 {
     const struct hm_dns_grants *grants = &judged->zone->grants;
@@ -388,14 +391,14 @@ static bool is_granted(const struct judged *judged, struct hm_dns_own *own,
 
 static bool make_change(struct judged *judged, const struct hm_dns_update_record *record)
 {
-    struct hm_dns_batch_name *name = take_name(judged, &record->name);
+    struct hm_dns_batch_name *name = find_or_add_name(judged, &record->name);
     if (!name) {
         return false;
     }
     if (!is_granted(judged, &name->change.own, record)) {
         hm_buf_printf(judged->why, "the key is not permitted to make this change to %s",
                       name->change.text);
-        return refuse(judged, HM_DNS_REFUSED, NULL);
+        return reject_update(judged, HM_DNS_REFUSED, NULL);
     }
     if (record->type == HM_DNS_SOA && record->rr_class != HM_DNS_CLASS_IN) {
         return true; /* the SOA record cannot be deleted (section 3.4.2.3) */
@@ -417,7 +420,7 @@ static bool check_room(struct judged *judged)
         struct hm_dns_name_change *change = &name->change;
         if (name->changed_by == judged->number) {
             HM_LOCAL(hm_buf, value);
-            hm_dns_own_write(&change->own, &value);
+            hm_dns_static_write(&change->own, &value);
             batch->bytes += value.size;
             batch->bytes -= name->size;
             name->size = value.size;
@@ -429,21 +432,22 @@ static bool check_room(struct judged *judged)
             hm_buf_append(judged->why, change->why.data, change->why.size);
             hm_buf_fini(&change->why);
             if (status != HM_OK) {
-                return refuse(judged, HM_DNS_REFUSED, NULL);
+                return reject_update(judged, HM_DNS_REFUSED, NULL);
             }
         }
     }
     if (batch->bytes > BYTES_MAX) {
         batch->is_full = batch->update_count > 0;
-        return batch->update_count ? put_off(judged)
-                                   : refuse(judged, HM_DNS_REFUSED, "more than 512 KiB of records");
+        return batch->update_count
+                   ? put_off(judged)
+                   : reject_update(judged, HM_DNS_REFUSED, "more than 512 KiB of records");
     }
     return true;
 }
 
 /* Returns true if the update changes or reads a contested name. */
-static bool concerns(const struct hm_dns_contested *contested,
-                     const struct hm_dns_update_record *records, size_t count)
+static bool touches_contested(const struct hm_dns_contested *contested,
+                              const struct hm_dns_update_record *records, size_t count)
 {
     return HM_FIND(records, count, record,
                    is_contested(contested, hm_hash(0, hm_dns_name_bytes(&record->name)))) != NULL;
@@ -466,8 +470,9 @@ enum hm_dns_update_result hm_dns_update_batch_add(struct hm_dns_update_batch *ba
     if (!batch->names) {
         batch->names = hm_arena_alloc(&batch->arena, NAMES_MAX, sizeof *batch->names);
     }
-    if (batch->is_contested && !concerns(batch->contested, update->changes, update->change_count) &&
-        !concerns(batch->contested, update->prerequisites, update->prerequisite_count)) {
+    if (batch->is_contested &&
+        !touches_contested(batch->contested, update->changes, update->change_count) &&
+        !touches_contested(batch->contested, update->prerequisites, update->prerequisite_count)) {
         return HM_DNS_UPDATE_LATER;
     }
     bool good = check_prerequisites(&judged, update);
@@ -477,7 +482,7 @@ enum hm_dns_update_result hm_dns_update_batch_add(struct hm_dns_update_batch *ba
     good = good && check_room(&judged);
     if (good) {
         batch->update_count++;
-        return HM_DNS_UPDATE_TAKEN;
+        return HM_DNS_UPDATE_ACCEPTED;
     }
     restore_names(&judged, name_count);
     *rcode = judged.rcode;
@@ -499,7 +504,7 @@ void hm_dns_update_batch_end(struct hm_dns_update_batch *batch)
             continue;
         }
         if (change->own.count) {
-            hm_dns_own_write(&change->own, &value);
+            hm_dns_static_write(&change->own, &value);
         }
         bool same = record ? value.size && hm_bytes_equal(record->value, hm_buf_view(&value))
                            : value.size == 0;
@@ -510,7 +515,7 @@ void hm_dns_update_batch_end(struct hm_dns_update_batch *batch)
     }
 }
 
-static void contest(struct hm_dns_contested *contested, uint64_t hash)
+static void mark_contested(struct hm_dns_contested *contested, uint64_t hash)
 {
     if (!is_contested(contested, hash)) {
         contested->names[contested->next] = hash;
@@ -539,7 +544,7 @@ enum hm_dns_update_fate hm_dns_update_batch_fate(const struct hm_dns_update_batc
         if ((now ? now->index : 0) != condition->index) {
             decided = true;
             if (!ours && i < batch->name_count) {
-                contest(contested, batch->names[i]->hash);
+                mark_contested(contested, batch->names[i]->hash);
             }
         }
     }

@@ -37,9 +37,9 @@ struct hm_dns_update_batch {
 };
 
 enum hm_dns_update_result {
-    HM_DNS_UPDATE_TAKEN,   /* the update is part of the write */
-    HM_DNS_UPDATE_DECIDED, /* the answer is `rcode`, and nothing changes */
-    HM_DNS_UPDATE_LATER,   /* the update needs another write, after this one */
+    HM_DNS_UPDATE_ACCEPTED, /* the update is part of the write */
+    HM_DNS_UPDATE_DECIDED,  /* the answer is `rcode`, and nothing changes */
+    HM_DNS_UPDATE_LATER,    /* the update needs another write, after this one */
 };
 
 /* Checks an update, which was parsed without errors and is signed with `key`, and adds it. If it is

@@ -83,14 +83,14 @@ struct hm_dns_updates {
 
 /* ---- lists ---- */
 
-static void append(struct list *list, struct update *update)
+static void append_update(struct list *list, struct update *update)
 {
     update->next = NULL;
     *(list->first ? &list->last->next : &list->first) = update;
     list->last = update;
 }
 
-static struct update *take_first(struct list *list)
+static struct update *pop_update(struct list *list)
 {
     struct update *first = list->first;
     list->first = first ? first->next : NULL;
@@ -125,7 +125,7 @@ static bool post_update(struct hm_dns_updates *updates, struct update *update)
         updates->pending < PENDING_MAX && updates->pending_bytes + update->size <= PENDING_BYTES;
     bool is_first = has_room && !updates->inbox.first;
     if (has_room) {
-        append(&updates->inbox, update);
+        append_update(&updates->inbox, update);
         updates->pending++;
         updates->pending_bytes += update->size;
     }
@@ -147,8 +147,8 @@ static size_t write_answer(struct update *update, enum hm_dns_rcode rcode, uint8
                : size;
 }
 
-static size_t take_update(struct hm_dns_updater *updater, const struct hm_dns_tsig_keys *keys,
-                          const struct hm_dns_later *later, struct hm_bytes packet, uint8_t *out)
+static size_t accept_update(struct hm_dns_updater *updater, const struct hm_dns_tsig_keys *keys,
+                            const struct hm_dns_later *later, struct hm_bytes packet, uint8_t *out)
 {
     struct hm_dns_updates *updates = (struct hm_dns_updates *)(void *)updater;
     struct update *update = hm_alloc(1, sizeof *update + packet.size);
@@ -156,8 +156,8 @@ static size_t take_update(struct hm_dns_updater *updater, const struct hm_dns_ts
     update->from = *later;
     update->size = packet.size;
     memcpy(update->message, packet.data, packet.size);
-    switch (hm_dns_tsig_take_request(update->message, &update->size, hm_dns_time_ms() / 1000,
-                                     hm_dns_tsig_keys_find, &keys, &update->tsig)) {
+    switch (hm_dns_tsig_verify_request(update->message, &update->size, hm_dns_time_ms() / 1000,
+                                       hm_dns_tsig_keys_find, &keys, &update->tsig)) {
     case HM_DNS_TSIG_GOOD:
         if (post_update(updates, update)) {
             return 0;
@@ -200,7 +200,7 @@ static void answer_update(struct hm_dns *dns, struct update *update, enum hm_dns
 
 /* ---- new updates ---- */
 
-static void take_inbox(struct hm_dns *dns, hm_ms now)
+static void drain_inbox(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_updates *updates = dns->updates;
     pthread_mutex_lock(&updates->lock);
@@ -208,9 +208,9 @@ static void take_inbox(struct hm_dns *dns, hm_ms now)
     updates->inbox.first = NULL;
     pthread_mutex_unlock(&updates->lock);
     struct update *update;
-    while ((update = take_first(&inbox))) {
+    while ((update = pop_update(&inbox))) {
         update->until = now + WAIT_MS;
-        append(&updates->waiting, update);
+        append_update(&updates->waiting, update);
     }
 }
 
@@ -266,9 +266,9 @@ static bool is_answer_of_zone(enum hm_dns_rcode rcode)
 
 /* Returns true if a prerequisite refers to records that the client may neither query (because of
  * an `acl` filter) nor change. The response would reveal whether they exist. */
-static bool asks_for_hidden(const struct hm_dns *dns, const struct update *update,
-                            const struct hm_dns_grants *grants, const struct hm_dns_update *read,
-                            struct hm_buf *why)
+static bool refers_to_hidden(const struct hm_dns *dns, const struct update *update,
+                             const struct hm_dns_grants *grants, const struct hm_dns_update *read,
+                             struct hm_buf *why)
 {
     for (size_t i = 0; i < read->prerequisite_count && !why->size; i++) {
         const struct hm_dns_update_record *record = &read->prerequisites[i];
@@ -286,8 +286,8 @@ static bool asks_for_hidden(const struct hm_dns *dns, const struct update *updat
 
 /* Parses an update and adds it to the batch. An update with failed prerequisites is also
  * recorded, without changes, so that an attacker cannot replay it once they hold. */
-static enum hm_dns_update_result judge(struct hm_dns *dns, struct update *update,
-                                       struct zone **zones, enum hm_dns_rcode *rcode)
+static enum hm_dns_update_result evaluate_update(struct hm_dns *dns, struct update *update,
+                                                 struct zone **zones, enum hm_dns_rcode *rcode)
 {
     struct hm_dns_updates *updates = dns->updates;
     struct hm_bytes message = {update->message, update->size};
@@ -306,7 +306,7 @@ static enum hm_dns_update_result judge(struct hm_dns *dns, struct update *update
         hm_buf_append_text(&why, "the key is not listed in the zone's `update` setting");
         *rcode = HM_DNS_REFUSED;
     } else if (*rcode == HM_DNS_NOERROR &&
-               asks_for_hidden(dns, update, &zone->settings.grants, &read, &why)) {
+               refers_to_hidden(dns, update, &zone->settings.grants, &read, &why)) {
         *rcode = HM_DNS_REFUSED;
     } else if (*rcode == HM_DNS_NOERROR &&
                hm_dns_signature_find(hm_module_records(dns->ctx), &update->tsig, rcode)) {
@@ -323,9 +323,9 @@ static enum hm_dns_update_result judge(struct hm_dns *dns, struct update *update
         result = hm_dns_update_batch_add(&updates->batch, dns, &zone->settings,
                                          &update->tsig.key.name, &read, rcode, &why);
         if (result == HM_DNS_UPDATE_DECIDED && is_answer_of_zone(*rcode)) {
-            result = HM_DNS_UPDATE_TAKEN;
+            result = HM_DNS_UPDATE_ACCEPTED;
         }
-        if (result == HM_DNS_UPDATE_TAKEN) {
+        if (result == HM_DNS_UPDATE_ACCEPTED) {
             update->rcode = *rcode;
             hm_dns_signatures_add(&updates->signatures, &update->tsig, *rcode);
         }
@@ -348,15 +348,15 @@ static void fill_batch(struct hm_dns *dns, hm_ms now, bool is_contested)
     updates->batch.contested = &updates->contested;
     updates->batch.is_contested = is_contested;
     while (updates->signatures.count < HM_DNS_SIGNED_UPDATES_MAX && !updates->batch.is_full &&
-           (update = take_first(&updates->waiting))) {
+           (update = pop_update(&updates->waiting))) {
         enum hm_dns_rcode rcode = HM_DNS_SERVFAIL;
         enum hm_dns_update_result result = dns->complete && now < update->until
-                                               ? judge(dns, update, &zones, &rcode)
+                                               ? evaluate_update(dns, update, &zones, &rcode)
                                                : HM_DNS_UPDATE_DECIDED;
         if (result == HM_DNS_UPDATE_DECIDED) {
             answer_update(dns, update, rcode);
         } else {
-            append(result == HM_DNS_UPDATE_TAKEN ? &updates->written : &left, update);
+            append_update(result == HM_DNS_UPDATE_ACCEPTED ? &updates->written : &left, update);
         }
     }
     append_all(&left, &updates->waiting);
@@ -404,7 +404,7 @@ static void end_write(struct hm_dns *dns, bool is_written)
     if (updates->batch.is_contested) {
         updates->contested = (struct hm_dns_contested){0}; /* empty until the next conflict */
     }
-    while ((update = take_first(&updates->written))) {
+    while ((update = pop_update(&updates->written))) {
         answer_update(dns, update, is_written ? update->rcode : HM_DNS_SERVFAIL);
     }
 }
@@ -445,7 +445,7 @@ static void go_on(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_updates *updates = dns->updates;
     updates->look_at = HM_NEVER;
-    take_inbox(dns, now);
+    drain_inbox(dns, now);
     if (updates->state == STATE_COMMITTED || updates->state == STATE_DECIDED) {
         look_at_write(dns, now);
     }
@@ -468,7 +468,7 @@ static void look_at_updates(struct hm_module_ctx *ctx, void *)
 static void init_updates(struct hm_dns *dns)
 {
     dns->updater = &dns->updates->updater;
-    dns->updater->take = take_update;
+    dns->updater->deliver = accept_update;
     dns->updates->ctx = dns->ctx;
     dns->updates->look_at = HM_NEVER;
     pthread_mutex_init(&dns->updates->lock, NULL);
@@ -476,7 +476,7 @@ static void init_updates(struct hm_dns *dns)
 
 /* Checks whether the last write has arrived. A post is handled after all changes of the event were
  * reported. */
-static void see_change(struct hm_dns *dns, const struct hm_change_note *)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *)
 {
     struct hm_dns_updates *updates = dns->updates;
     bool waits = updates->state == STATE_COMMITTED || updates->state == STATE_DECIDED;
@@ -485,7 +485,7 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *)
     }
 }
 
-static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
+static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
 {
     struct hm_dns_updates *updates = dns->updates;
     if (updates->state != STATE_WRITING || write != updates->write) {
@@ -521,7 +521,7 @@ static bool needs_image(const struct hm_dns *dns, const struct hm_dns_named *zon
                               &value);
 }
 
-static void tell_metrics(struct hm_dns *dns)
+static void report_metrics(struct hm_dns *dns)
 {
     static const struct hm_metric updates_total = {
         "hivemind_dns_updates_total",
@@ -550,7 +550,7 @@ static void tell_metrics(struct hm_dns *dns)
 static void free_all(struct list *list)
 {
     struct update *update;
-    while ((update = take_first(list))) {
+    while ((update = pop_update(list))) {
         free_update(update);
     }
 }
@@ -565,14 +565,14 @@ static void end_updates(struct hm_dns *dns)
     pthread_mutex_destroy(&updates->lock);
 }
 
-const struct hm_dns_subsystem hm_dns_part_updates = {
-    .keeps = HM_DNS_KEEPS(updates),
+const struct hm_dns_subsystem hm_dns_subsystem_updates = {
+    .keeps = HM_DNS_STATE(updates),
     .init = init_updates,
-    .changed = see_change,
-    .written = see_written,
+    .changed = on_change,
+    .written = on_written,
     .tick = go_on,
     .deadline = updates_deadline,
     .needs_image = needs_image,
-    .metrics = tell_metrics,
+    .metrics = report_metrics,
     .fini = end_updates,
 };

@@ -16,7 +16,7 @@
 #define ENTRIES_MAX  2048u /* per record */
 #define RECORDS_MAX  4096u /* for all servers; the oldest are evicted */
 /* A server accepts a signature for HM_DNS_TSIG_FUDGE_MAX after signing, by its local clock. */
-#define KEPT_S (2u * HM_DNS_TSIG_FUDGE_MAX)
+#define RETENTION_S (2u * HM_DNS_TSIG_FUDGE_MAX)
 
 static struct hm_dns_signature signature_of(const struct hm_dns_tsig *tsig,
                                             enum hm_dns_rcode answer)
@@ -143,11 +143,11 @@ static void remove_old(const struct hm_records *records, uint64_t now,
     struct hm_name scope = hm_name_of(SCOPE);
     size_t first = hm_module_records_after(records, &scope, hm_bytes_of_text(""));
     char latest[SECOND_BYTES];
-    (void)walk_second(records, now + KEPT_S + 1, latest);
+    (void)walk_second(records, now + RETENTION_S + 1, latest);
     size_t end = hm_module_records_after(records, &scope, hm_bytes_of_text(latest));
     for (size_t i = first; i < end && i < first + HM_DNS_SIGNED_SECONDS_MAX; i++) {
         struct hm_bytes key = hm_module_record_at(records, &scope, i)->key;
-        bool is_old = strtoull((const char *)key.data, NULL, 16) + KEPT_S < now;
+        bool is_old = strtoull((const char *)key.data, NULL, 16) + RETENTION_S < now;
         if (is_old || end - i > RECORDS_MAX) {
             hm_dns_write_change(write, SCOPE, key, false, (struct hm_bytes){0});
         }

@@ -4,20 +4,20 @@
 #include "dns_processor/role/cluster_names/cluster_view.h"
 #include "dns_processor/role/zone_records.h"
 
-static bool see_service(void *context, const struct hm_name *name, struct hm_dns_targets *out)
+static bool collect_service(void *context, const struct hm_name *name, struct hm_dns_targets *out)
 {
     const struct hm_dns_committed_hosts *hosts = context;
-    hm_committed_instances(hosts->table, name, hm_dns_see_instance, out);
+    hm_committed_instances(hosts->table, name, hm_dns_collect_instance, out);
     return out->instance_count > 0;
 }
 
-static bool see_host(void *context, const struct hm_name *name, struct hm_dns_targets *out)
+static bool collect_host(void *context, const struct hm_name *name, struct hm_dns_targets *out)
 {
     const struct hm_dns_committed_hosts *hosts = context;
     struct hm_module_host host;
     bool there = hm_committed_find_host(hosts->table, name, &host);
     if (there) {
-        hm_dns_see_host(&host, true, out);
+        hm_dns_collect_host(&host, true, out);
     }
     return there;
 }
@@ -28,13 +28,13 @@ static bool shows_host(void *context, const struct hm_name *name,
     const struct hm_dns_committed_hosts *hosts = context;
     struct hm_module_host host;
     HM_LOCAL(hm_dns_targets, services);
-    hm_committed_host_instances(hosts->table, name, hm_dns_see_instance, &services);
+    hm_committed_host_instances(hosts->table, name, hm_dns_collect_instance, &services);
     return hm_committed_find_host(hosts->table, name, &host) &&
            hm_dns_host_is_shown(&host, &services, shown);
 }
 
-static bool see_vhost(void *context, const char *name, struct hm_name *service,
-                      struct hm_dns_targets *out)
+static bool collect_vhost(void *context, const char *name, struct hm_name *service,
+                          struct hm_dns_targets *out)
 {
     struct hm_dns_committed_hosts *hosts = context;
     struct hm_dns_view view = hm_dns_committed_view(hosts);
@@ -45,8 +45,8 @@ static bool see_vhost(void *context, const char *name, struct hm_name *service,
            hm_dns_cluster_vhost(hosts->ctx, &view, name, service, out);
 }
 
-static bool see_own(void *context, const char *zone, const char *name, struct hm_arena *arena,
-                    struct hm_dns_own *out)
+static bool collect_static(void *context, const char *zone, const char *name,
+                           struct hm_arena *arena, struct hm_dns_static *out)
 {
     struct hm_dns_view served =
         hm_dns_cluster_view(((struct hm_dns_committed_hosts *)context)->ctx);
@@ -55,5 +55,6 @@ static bool see_own(void *context, const char *zone, const char *name, struct hm
 
 struct hm_dns_view hm_dns_committed_view(struct hm_dns_committed_hosts *hosts)
 {
-    return (struct hm_dns_view){hosts, see_service, see_host, see_vhost, see_own, shows_host};
+    return (struct hm_dns_view){hosts,         collect_service, collect_host,
+                                collect_vhost, collect_static,  shows_host};
 }

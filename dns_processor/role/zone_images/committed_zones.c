@@ -54,7 +54,7 @@ struct hm_dns_committed_zones {
     struct published **published;
     size_t published_count;
     struct hm_index by_apex;
-    bool has_changed; /* a zone has changed, and tell_parts is posted */
+    bool has_changed; /* a zone has changed, and notify_subsystems is posted */
 };
 
 /* --- For other threads ------------------------------------------------------------------------ */
@@ -116,7 +116,7 @@ static bool has_changed(const struct hm_dns_image *before, const struct hm_dns_i
 }
 
 /* Calls the hook `zone_changed` of all parts, for all zones that have changed. */
-static void tell_parts(struct hm_module_ctx *ctx, void *)
+static void notify_subsystems(struct hm_module_ctx *ctx, void *)
 {
     if (!ctx) {
         return; /* the node has stopped */
@@ -187,8 +187,8 @@ static void publish_image(void *argument)
     hm_dns_image_release(old_plain);
     hm_dns_image_release(order->answered);
     urcu_qsbr_thread_online();
-    if (tells && !hm_module_post(committed->ctx, tell_parts, NULL)) {
-        tell_parts(committed->ctx, NULL); /* the simulator has only one thread */
+    if (tells && !hm_module_post(committed->ctx, notify_subsystems, NULL)) {
+        notify_subsystems(committed->ctx, NULL); /* the simulator has only one thread */
     }
     hm_wipe(order, sizeof *order);
     hm_free(order);
@@ -293,7 +293,7 @@ static void publish_zone(struct hm_dns *dns, struct hm_dns_committed_zone *zone,
 
 /* Publishes the zones at the end of an event. A zone is deferred if it is incomplete, if its
  * keys are missing, or if the publisher's queue is full. */
-static void publish(struct hm_dns *dns)
+static void publish_zones(struct hm_dns *dns)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
     bool has_room = hm_dns_writer_has_room(committed->publisher);
@@ -320,7 +320,7 @@ bool hm_dns_committed_shows(struct hm_dns *dns)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
     if (committed->publish_at != HM_NEVER) {
-        publish(dns);
+        publish_zones(dns);
     }
     return !HM_FIND(committed->zones, committed->zone_count, zone,
                     (*zone)->waits && (*zone)->is_needed) &&
@@ -338,7 +338,7 @@ bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_na
 {
     bool needed = false;
     if (is_composed(zone)) {
-        HM_DNS_ASK_SUBSYSTEMS(needed, needs_image, dns, zone)
+        HM_DNS_OFFER_TO_SUBSYSTEMS(needed, needs_image, dns, zone)
     }
     return needed;
 }
@@ -347,7 +347,7 @@ bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_na
 static size_t find_zone(const struct hm_dns *dns, const char *name)
 {
     const struct hm_dns_committed_zones *committed = dns->committed_zones;
-    size_t place = hm_dns_zones_place(&dns->zones, name);
+    size_t place = hm_dns_zones_index(&dns->zones, name);
     for (size_t i = 0; i < committed->zone_count; i++) {
         size_t at = (place + i) % committed->zone_count;
         if (strcmp(committed->zones[at]->name, name) == 0) {
@@ -485,7 +485,7 @@ void hm_dns_committed_receive(struct hm_dns *dns, const char *zone, const struct
 
 /* ---- applying changes ---- */
 
-static void tell_zones(void *context, const struct hm_change_note *note)
+static void notify_zones(void *context, const struct hm_change_note *note)
 {
     const struct hm_dns_committed_zones *committed = context;
     for (size_t i = 0; i < committed->zone_count; i++) {
@@ -528,7 +528,7 @@ static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
         return;
     }
     if (dns->serial != committed->serial) {
-        publish(dns);
+        publish_zones(dns);
         committed->serial = dns->serial;
     }
     if (hm_dns_is_setting(&note->scope)) {
@@ -538,9 +538,9 @@ static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
     } else if (hm_name_is(&note->scope, HM_SCOPE_HOSTS) ||
                hm_name_is(&note->scope, HM_SCOPE_HOST_ADDRESSES)) {
         hm_committed_hosts_read(committed->hosts.table, hm_module_records(dns->ctx), note->key,
-                                tell_zones, committed);
+                                notify_zones, committed);
     } else if (note->kind == HM_CHANGE_RECORD || note->kind == HM_CHANGE_VHOST) {
-        tell_zones(committed, note);
+        notify_zones(committed, note);
     }
     committed->publish_at = hm_module_now(dns->ctx) + 1;
 }
@@ -556,7 +556,7 @@ enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name
         return HM_NOT_FOUND;
     }
     if (committed->publish_at != HM_NEVER) {
-        publish(dns);
+        publish_zones(dns);
     }
     const struct published *published = find_published(committed, apex);
     if (published && published->received) {
@@ -638,7 +638,7 @@ static void compose_some(struct hm_dns_committed_zones *committed, hm_ms now)
 static void publish_and_look(struct hm_dns *dns, hm_ms now)
 {
     if (now >= dns->committed_zones->publish_at) {
-        publish(dns);
+        publish_zones(dns);
     }
     if (now >= dns->committed_zones->look_at) {
         look_at_needs(dns, now);
@@ -670,8 +670,8 @@ static void end_committed(struct hm_dns *dns)
     pthread_mutex_destroy(&committed->lock);
 }
 
-const struct hm_dns_subsystem hm_dns_part_committed_zones = {
-    .keeps = HM_DNS_KEEPS(committed_zones),
+const struct hm_dns_subsystem hm_dns_subsystem_committed_zones = {
+    .keeps = HM_DNS_STATE(committed_zones),
     .init = init_committed,
     .configured = configure_committed,
     .start = start_publisher,

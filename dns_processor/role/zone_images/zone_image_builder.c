@@ -19,8 +19,8 @@ static struct hm_dns_composed *find_composed(struct hm_dns_committed_zone *zone,
     return &zone->composed[i];
 }
 
-static void take_name(void *context, const struct hm_dns_zone *of, const struct hm_dns_name *name,
-                      const struct hm_dns_set *sets, size_t count)
+static void store_name(void *context, const struct hm_dns_zone *of, const struct hm_dns_name *name,
+                       const struct hm_dns_set *sets, size_t count)
 {
     hm_dns_image_changes_put(&find_composed(context, of)->changes, name, sets, count, false);
     for (size_t i = 0; i < count; i++) {
@@ -56,7 +56,7 @@ static void drop_fresh(struct hm_dns_composed *composed)
 }
 
 /* Applies some of the differences. */
-static void share(struct hm_dns_composed *composed, struct hm_dns_slice *slice)
+static void apply_some_differences(struct hm_dns_composed *composed, struct hm_dns_slice *slice)
 {
     struct hm_dns_image_name names[SHARED_AT_ONCE];
     size_t count = 0;
@@ -108,7 +108,7 @@ static void compose_slice(struct hm_dns_committed_zone *zone, struct hm_dns_slic
             add_names(composed, &composed->fresh);
         }
         while (composed->fresh && whole && hm_dns_slice_is_open(slice, now)) {
-            share(composed, slice);
+            apply_some_differences(composed, slice);
         }
         whole = whole && !composed->fresh;
     }
@@ -186,7 +186,7 @@ void hm_dns_committed_zone_rebuild(struct hm_dns_committed_zone *zone)
     /* Zones of other servers are delegated, whether or not this node serves them, too. */
     (void)hm_dns_synthesis_delegates(composer);
     hm_dns_synthesis_begin(composer, &config, 1);
-    composer->build->take = take_name;
+    composer->build->deliver = store_name;
     composer->build->taker = zone;
     add_composed(zone);
     queue_all(zone);

@@ -8,19 +8,20 @@
 #include "dns_processor/wire/messages.h"
 
 /* Replies once this node's settings for the zone are committed. */
-static bool tell_committed(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
+static bool reply_when_committed(struct hm_dns *dns, const struct hm_role_request *request,
+                                 hm_ms until)
 {
-    struct hm_dns_forget_ask ask;
-    (void)hm_dns_forget_ask_read(question->body, NULL, &ask);
+    struct hm_dns_zone_operation ask;
+    (void)hm_dns_zone_operation_read(request->body, NULL, &ask);
     const struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, ask.zone);
     if (!zone) {
-        hm_dns_reply(dns, question->token, HM_NOT_FOUND,
+        hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "the zone was removed from the configuration by a reload");
     } else if (zone->agreement == HM_DNS_ZONE_AGREED &&
                hm_dns_file_sources_agree(dns->file_sources, zone->name)) {
-        hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.index = zone->index});
+        hm_module_reply(dns->ctx, request->token, &(struct hm_reply){.index = zone->index});
     } else if (hm_module_now(dns->ctx) >= until) {
-        hm_dns_reply(dns, question->token, HM_NO_QUORUM,
+        hm_dns_reply(dns, request->token, HM_NO_QUORUM,
                      "not committed yet: the control plane timed out or has no quorum. Run "
                      "`hivemind status` on this node to check the zone");
     } else {
@@ -40,26 +41,26 @@ static bool ends_signing(const struct hm_dns *dns, const struct hm_dns_named *zo
                     hm_text_is(hm_dns_key_tail(part->key), HM_DNS_OPTION_DNSSEC));
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    if (question->number != HM_DNS_ASK_COMMIT || !dns->complete) {
+    if (request->number != HM_DNS_REQUEST_COMMIT || !dns->complete) {
         return false;
     }
-    struct hm_dns_forget_ask ask;
-    if (!hm_dns_forget_ask_read(question->body, NULL, &ask)) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed zone request");
+    struct hm_dns_zone_operation ask;
+    if (!hm_dns_zone_operation_read(request->body, NULL, &ask)) {
+        hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
     struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, ask.zone);
-    if (!hm_id_is_none(&question->from)) {
-        hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT,
+    if (!hm_id_is_none(&request->from)) {
+        hm_dns_reply(dns, request->token, HM_BAD_ARGUMENT,
                      "this node does not have the dns role. Run the command on the DNS node whose "
                      "configuration you want to commit");
     } else if (!zone) {
-        hm_dns_reply(dns, question->token, HM_NOT_FOUND,
+        hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "the zone is not listed under dns.zones in this node's configuration");
     } else if (ends_signing(dns, zone)) {
-        hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT,
+        hm_dns_reply(dns, request->token, HM_BAD_ARGUMENT,
                      "cannot commit the zone: that would disable DNSSEC. Add the zone's `dnssec` "
                      "setting to this node's configuration, and reload. To disable DNSSEC, then "
                      "remove the setting and reload again");
@@ -69,12 +70,12 @@ static bool take_question(struct hm_dns *dns, const struct hm_role_request *ques
         zone->write_at = 0;
         dns->zones.write_at = 0;
         hm_dns_file_sources_commit(dns->file_sources, zone->name);
-        hm_dns_reply_when_able(dns, question, hm_dns_reply_until(dns, question, ask.timeout_ms),
-                               tell_committed);
+        hm_dns_reply_when_able(dns, request, hm_dns_reply_until(dns, request, ask.timeout_ms),
+                               reply_when_committed);
     }
     return true;
 }
 
-const struct hm_dns_subsystem hm_dns_part_commit_requests = {
-    .asked = take_question,
+const struct hm_dns_subsystem hm_dns_subsystem_commit_requests = {
+    .requested = handle_request,
 };

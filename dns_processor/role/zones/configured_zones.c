@@ -27,7 +27,7 @@ static void clear_edits(struct hm_dns_file_edits *edits)
     *edits = (struct hm_dns_file_edits){0};
 }
 
-static void clear(struct hm_dns_named *zone)
+static void clear_zone(struct hm_dns_named *zone)
 {
     clear_file(zone);
     clear_edits(&zone->edits);
@@ -52,7 +52,7 @@ struct hm_dns_named *hm_dns_zones_find(const struct hm_dns_zones *zones, struct 
     return at == HM_INDEX_END ? NULL : &zones->items[at];
 }
 
-size_t hm_dns_zones_place(const struct hm_dns_zones *zones, const char *name)
+size_t hm_dns_zones_index(const struct hm_dns_zones *zones, const char *name)
 {
     const struct hm_dns_named *zone = hm_dns_zones_find(zones, hm_bytes_of_text(name));
     return zone ? (size_t)(zone - zones->items) : 0;
@@ -60,7 +60,7 @@ size_t hm_dns_zones_place(const struct hm_dns_zones *zones, const char *name)
 
 /* Stores a zone's settings from the configuration: encodes them and parses the bytes, so that
  * nothing refers to the configuration any more. Adds the zone to the keys of its records. */
-static void take_file(struct hm_dns_named *zone, const struct hm_dns_record *file)
+static void store_file_settings(struct hm_dns_named *zone, const struct hm_dns_record *file)
 {
     clear_file(zone);
     zone->file_arena.chunk_bytes = ARENA_BYTES;
@@ -68,10 +68,10 @@ static void take_file(struct hm_dns_named *zone, const struct hm_dns_record *fil
     enum hm_status status = hm_dns_record_read(zone->name, hm_buf_view(&zone->file_bytes),
                                                &zone->file_arena, &zone->file);
     HM_ASSERT(status == HM_OK);
-    struct hm_dns_file_part *parts =
+    struct hm_dns_file_item *parts =
         hm_arena_alloc(&zone->file_arena, file->part_count, sizeof *parts);
     for (size_t i = 0; i < file->part_count; i++) {
-        parts[i] = (struct hm_dns_file_part){
+        parts[i] = (struct hm_dns_file_item){
             .scope = file->parts[i].scope,
             .key = hm_dns_zone_key(&zone->file_arena, zone->name, file->parts[i].key),
             .value = hm_arena_copy(&zone->file_arena, file->parts[i].value),
@@ -81,7 +81,7 @@ static void take_file(struct hm_dns_named *zone, const struct hm_dns_record *fil
     zone->file.part_count = file->part_count;
 }
 
-static const struct hm_dns_file_part *find_part(const struct hm_dns_record *file, const char *scope,
+static const struct hm_dns_file_item *find_item(const struct hm_dns_record *file, const char *scope,
                                                 struct hm_bytes key)
 {
     return HM_FIND(file->parts, file->part_count, part,
@@ -89,14 +89,14 @@ static const struct hm_dns_file_part *find_part(const struct hm_dns_record *file
 }
 
 /* Notes the parts of `file` that `other` does not have, or has with another value. */
-static void note_parts(struct hm_dns_file_edits *edits, const struct hm_dns_record *file,
+static void note_items(struct hm_dns_file_edits *edits, const struct hm_dns_record *file,
                        const struct hm_dns_record *other)
 {
     HM_EACH(file->parts, file->part_count, part) {
-        const struct hm_dns_file_part *same = find_part(other, part->scope, part->key);
+        const struct hm_dns_file_item *same = find_item(other, part->scope, part->key);
         if (!same || !hm_bytes_equal(same->value, part->value)) {
             HM_APPEND(edits->items, edits->count) =
-                (struct hm_dns_file_part){.scope = part->scope, .key = hm_bytes_copy(part->key)};
+                (struct hm_dns_file_item){.scope = part->scope, .key = hm_bytes_copy(part->key)};
         }
     }
 }
@@ -111,9 +111,9 @@ static bool edit_file(struct hm_dns_named *zone, const struct hm_dns_record *fil
     size_t count = edits->count;
     zone->file_arena = (struct hm_arena){0};
     zone->file_bytes = (struct hm_buf){0};
-    take_file(zone, file);
-    note_parts(edits, &zone->file, &before.file);
-    note_parts(edits, &before.file, &zone->file);
+    store_file_settings(zone, file);
+    note_items(edits, &zone->file, &before.file);
+    note_items(edits, &before.file, &zone->file);
     bool is_same = hm_bytes_equal(hm_buf_view(&zone->file_bytes), hm_buf_view(&before.file_bytes));
     edits->settings = edits->settings || !is_same;
     clear_file(&before);
@@ -125,7 +125,7 @@ static void restart_writes(struct hm_dns_named *zone, bool reload, bool edited)
 {
     zone->edits.whole = zone->edits.whole || zone->agreement == HM_DNS_ZONE_UNSOUND;
     zone->commits = zone->commits || (reload && (edited || zone->edits.whole));
-    zone->told = false;
+    zone->reported = false;
     zone->in_write = false;
     zone->write_at = 0;
 }
@@ -174,7 +174,7 @@ void hm_dns_zones_set(struct hm_dns_zones *zones, const struct hm_dns_settings *
 
 void hm_dns_zones_fini(struct hm_dns_zones *zones)
 {
-    HM_FREE_ALL(zones->items, zones->count, item, clear(item));
+    HM_FREE_ALL(zones->items, zones->count, item, clear_zone(item));
     hm_index_fini(&zones->by_name);
     *zones = (struct hm_dns_zones){0};
 }
@@ -207,11 +207,11 @@ static void read_committed(struct hm_dns_named *zone, struct hm_bytes value)
 
 /* Returns true for records that this release may have written from a configuration. Others are
  * left alone. */
-static bool is_part(const char *scope, struct hm_bytes tail)
+static bool is_file_item(const char *scope, struct hm_bytes tail)
 {
     bool file;
     if (strcmp(scope, HM_DNS_SCOPE_RECORDS) == 0) {
-        (void)hm_dns_own_tail(tail, &file);
+        (void)hm_dns_static_tail(tail, &file);
         return file;
     }
     const struct hm_dns_option *option = hm_dns_option_find(tail);
@@ -219,17 +219,17 @@ static bool is_part(const char *scope, struct hm_bytes tail)
 }
 
 /* Finds the next such record. Returns NULL if there are no more. */
-static const struct hm_module_record *next_part(struct hm_dns_walk *walk)
+static const struct hm_module_record *next_item(struct hm_dns_walk *walk)
 {
     struct hm_bytes tail;
     const struct hm_module_record *at = hm_dns_walk_next(walk, &tail);
-    while (at && !is_part(walk->scope.text, tail)) {
+    while (at && !is_file_item(walk->scope.text, tail)) {
         at = hm_dns_walk_next(walk, &tail);
     }
     return at;
 }
 
-static const char *const part_scopes[] = {HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS};
+static const char *const item_scopes[] = {HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS};
 
 /* Name of the setting of a part. */
 static struct hm_bytes setting_of(const char *scope, struct hm_bytes key)
@@ -258,8 +258,8 @@ static bool is_edited(const struct hm_dns_named *zone, const char *scope, struct
 /* Handles a record or option that differs between the configuration (`part`, NULL if absent) and
  * the cluster. If `write` is NULL, records the difference. Otherwise adds the configured value
  * to `write` if it was edited. */
-static void see_difference(struct hm_dns_named *zone, const char *scope, struct hm_bytes key,
-                           const struct hm_dns_file_part *part, struct hm_module_write *write)
+static void handle_difference(struct hm_dns_named *zone, const char *scope, struct hm_bytes key,
+                              const struct hm_dns_file_item *part, struct hm_module_write *write)
 {
     if (!write) {
         note_difference(zone, scope, key);
@@ -269,37 +269,37 @@ static void see_difference(struct hm_dns_named *zone, const char *scope, struct 
 }
 
 /* Finds the committed records or options of `scope` that the configuration lacks. */
-static void compare_removed_parts(struct hm_dns_named *zone, const struct hm_records *records,
+static void compare_removed_items(struct hm_dns_named *zone, const struct hm_records *records,
                                   const char *scope, struct hm_module_write *write)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, scope, zone->name);
     const struct hm_module_record *at;
-    while ((at = next_part(&walk))) {
-        if (!find_part(&zone->file, scope, at->key)) {
-            see_difference(zone, scope, at->key, NULL, write);
+    while ((at = next_item(&walk))) {
+        if (!find_item(&zone->file, scope, at->key)) {
+            handle_difference(zone, scope, at->key, NULL, write);
         }
     }
 }
 
 /* Finds the configured records and options whose committed value is missing or differs. */
-static void compare_configured_parts(struct hm_dns_named *zone, const struct hm_records *records,
+static void compare_configured_items(struct hm_dns_named *zone, const struct hm_records *records,
                                      struct hm_module_write *write)
 {
     HM_EACH(zone->file.parts, zone->file.part_count, part) {
         const struct hm_module_record *record = hm_dns_record_find(records, part->scope, part->key);
         if (!record || !hm_bytes_equal(record->value, part->value)) {
-            see_difference(zone, part->scope, part->key, part, write);
+            handle_difference(zone, part->scope, part->key, part, write);
         }
     }
 }
 
 /* Records the differences between the configured and the committed records and options. */
-static void compare_parts(struct hm_dns_named *zone, const struct hm_records *records)
+static void compare_items(struct hm_dns_named *zone, const struct hm_records *records)
 {
-    for (size_t i = 0; i < HM_COUNT(part_scopes); i++) {
-        compare_removed_parts(zone, records, part_scopes[i], NULL);
+    for (size_t i = 0; i < HM_COUNT(item_scopes); i++) {
+        compare_removed_items(zone, records, item_scopes[i], NULL);
     }
-    compare_configured_parts(zone, records, NULL);
+    compare_configured_items(zone, records, NULL);
 }
 
 /* Reads the committed options that affect answers; a missing option has its default. A value
@@ -368,13 +368,13 @@ static bool look_at(struct hm_dns_named *zone, const struct hm_records *records)
     changed = changed || !hm_bytes_equal(record->value, hm_buf_view(&zone->committed_bytes));
     if (changed) {
         read_committed(zone, record->value);
-        zone->told = false;
+        zone->reported = false;
     }
     changed = look_at_options(zone, records) || changed;
     zone->index = record->index;
     if (zone->agreement != HM_DNS_ZONE_UNSOUND) {
         hm_buf_clear(&zone->differing);
-        compare_parts(zone, records);
+        compare_items(zone, records);
         bool same = hm_bytes_equal(record->value, hm_buf_view(&zone->file_bytes)) &&
                     zone->differing.size == 0;
         zone->agreement = same ? HM_DNS_ZONE_AGREED : HM_DNS_ZONE_DIFFERS;
@@ -419,7 +419,7 @@ bool hm_dns_zone_is_served(const struct hm_dns_named *zone)
 /* Resolves name conflicts between zones, whose settings may come from different nodes. If a
  * reverse zone has the same name as another zone, its owner is served without reverse zones.
  * Uncommitted zones lose their reverse zones first. */
-static void part(struct hm_dns_zones *zones, struct hm_dns_zone_config *configs)
+static void resolve_name_conflicts(struct hm_dns_zones *zones, struct hm_dns_zone_config *configs)
 {
     struct hm_dns_twice twice;
     size_t reverse = HM_SUM(configs, zones->count, one, one->settings.reverse_count);
@@ -440,7 +440,7 @@ static void part(struct hm_dns_zones *zones, struct hm_dns_zone_config *configs)
 bool hm_dns_zone_has_reverse(const struct hm_zone_settings *settings,
                              const struct hm_dns_name *apex)
 {
-    struct hm_dns_reverse_place at = {0};
+    struct hm_dns_reverse_cursor at = {0};
     struct hm_dns_name name;
     bool found = false;
     while (!found && hm_dns_reverse_next(settings, &at, &name)) {
@@ -488,10 +488,10 @@ struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, stru
         zones->items[i].crowded = false;
         configs[i] = hm_dns_zone_config_of(&zones->items[i]);
     }
-    part(zones, configs);
+    resolve_name_conflicts(zones, configs);
     for (size_t i = 0; i < zones->count; i++) { /* new zones wait for their zone file */
         const struct hm_dns_named *zone = &zones->items[i];
-        bool waits = zone->founds_file && zone->content.order == HM_DNS_FILE_NONE;
+        bool waits = zone->awaits_first_commit && zone->content.order == HM_DNS_FILE_NONE;
         configs[i].pending = configs[i].pending || waits;
     }
     return configs;
@@ -508,7 +508,7 @@ bool hm_dns_zone_loses_copy(const struct hm_dns_named *zone, const struct hm_rec
                     hm_text_is(hm_dns_key_tail(part->key), HM_DNS_OPTION_SECONDARY));
 }
 
-static bool allows(const struct hm_zone_settings *settings, struct hm_bytes suffix)
+static bool allows_zone(const struct hm_zone_settings *settings, struct hm_bytes suffix)
 {
     return HM_FIND(settings->vhosts_allow, settings->vhosts_allow_count, one,
                    hm_bytes_equal(*one, suffix)) != NULL;
@@ -533,7 +533,7 @@ static void change_allowed(const struct hm_dns_named *zone, const struct hm_reco
     const struct hm_module_record *at;
     struct hm_bytes suffix;
     while ((at = hm_dns_walk_next(&walk, &suffix))) {
-        if (!allows(settings, suffix)) {
+        if (!allows_zone(settings, suffix)) {
             hm_dns_write_change(write, HM_SCOPE_VHOSTS_ALLOW, at->key, false, (struct hm_bytes){0});
         }
     }
@@ -587,12 +587,12 @@ static void write_zone(struct hm_dns_named *zone, const struct hm_records *recor
     (void)hm_dns_zone_servers_add(records, zone->name, self, arena, out);
     /* The configuration bounds the changes up to the new suffixes of change_allowed, so they always
      * fit. Only the deletions after them are unbounded, and may be left for a later write. */
-    compare_configured_parts(zone, records, out);
-    compare_removed_parts(zone, records, HM_DNS_SCOPE_OPTIONS, out);
+    compare_configured_items(zone, records, out);
+    compare_removed_items(zone, records, HM_DNS_SCOPE_OPTIONS, out);
     if (has_settings) {
         change_allowed(zone, records, arena, out);
     }
-    compare_removed_parts(zone, records, HM_DNS_SCOPE_RECORDS, out);
+    compare_removed_items(zone, records, HM_DNS_SCOPE_RECORDS, out);
 }
 
 static size_t size_of(const struct hm_module_write *write)

@@ -23,7 +23,7 @@ enum hm_dns_agreement {
 struct hm_dns_file_edits {
     bool whole;    /* commit the zone's entire configuration */
     bool settings; /* the settings that are committed together: TTLs, nameservers, .. */
-    struct hm_dns_file_part *items; /* records and options, without their values; keys are owned */
+    struct hm_dns_file_item *items; /* records and options, without their values; keys are owned */
     size_t count;
 };
 
@@ -36,7 +36,7 @@ struct hm_dns_named {
     struct hm_dns_file_option content; /* committed content of the zone file */
     /* The zone is new and its zone file is not committed yet. The zone returns SERVFAIL
      * meanwhile, because resolvers would cache NXDOMAIN. */
-    bool founds_file;
+    bool awaits_first_commit;
     struct hm_dns_shown_tags shown; /* last valid committed value */
     struct hm_dns_soa_settings soa; /* last valid committed value */
     bool host_names;                /* last valid committed value */
@@ -57,7 +57,7 @@ struct hm_dns_named {
     bool refused;         /* the last write failed, and not by a conflict */
     bool wants_consul;    /* the file has `compat: consul` */
     bool consul;          /* the zone has Consul's names (consul_names.h) */
-    bool told;            /* it was logged that the settings differ */
+    bool reported;        /* it was logged that the settings differ */
     hm_ms write_at;       /* earliest time of the next write */
     hm_ms exported_until; /* its images are kept until then, for an export (committed_zones.h) */
 };
@@ -91,7 +91,7 @@ struct hm_dns_named *hm_dns_zones_owner(const struct hm_dns_zones *zones,
                                         const struct hm_dns_name *apex);
 /* Returns the index of a zone, or 0 if it is not configured. Parts that have a zone list in a
  * similar order use the index as a search hint. */
-size_t hm_dns_zones_place(const struct hm_dns_zones *zones, const char *name);
+size_t hm_dns_zones_index(const struct hm_dns_zones *zones, const char *name);
 /* Returns the committed base of a zone's serial (serials.c), or 0 if there is none. */
 uint32_t hm_dns_serial_base(const struct hm_records *records, const char *zone);
 /* Returns true while any zone is waiting for its first commit, and therefore returns SERVFAIL. */

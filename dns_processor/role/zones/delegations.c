@@ -74,7 +74,7 @@ static const char *full_name(struct hm_arena *arena, struct hm_bytes key)
 {
     bool file;
     struct hm_bytes zone = hm_dns_key_zone(key);
-    struct hm_bytes within = hm_dns_own_tail(hm_dns_key_tail(key), &file);
+    struct hm_bytes within = hm_dns_static_tail(hm_dns_key_tail(key), &file);
     if (within.size == 0 || within.data[0] == '@' || within.data[0] == '*') {
         return NULL;
     }
@@ -111,7 +111,7 @@ static bool has_cut(const struct hm_dns_delegations *delegations, const struct h
                     struct hm_module_ctx *ctx, struct hm_bytes within, struct hm_bytes records)
 {
     HM_LOCAL(hm_arena, arena);
-    return hm_dns_own_has(records, HM_DNS_NS) &&
+    return hm_dns_static_has(records, HM_DNS_NS) &&
            (zone->sources != HM_DNS_SOURCES_CLUSTER_RECORDS ||
             !hm_dns_cluster_has(ctx, delegations->view, &zone->shown, zone->name,
                                 hm_dns_text(&arena, within)));
@@ -126,12 +126,12 @@ bool hm_dns_delegations_differ(const struct hm_dns_delegations *delegations,
     HM_LOCAL(hm_arena, arena);
     const char *name = full_name(&arena, key);
     return name && hm_dns_zones_find(own, hm_dns_key_zone(key)) &&
-           (has_name(delegations, name) || (record && hm_dns_own_has(record->value, HM_DNS_NS)));
+           (has_name(delegations, name) || (record && hm_dns_static_has(record->value, HM_DNS_NS)));
 }
 
 /* Returns true if any records were added to a zone. Most zones have none, so changes of services
  * cannot affect their delegations. */
-static bool has_own(const struct hm_records *records, const char *zone)
+static bool has_static_records(const struct hm_records *records, const char *zone)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, zone);
     return hm_dns_walk_next(&walk, NULL) != NULL;
@@ -143,13 +143,14 @@ static bool is_near_cut(struct hm_module_ctx *ctx, const char *zone, struct hm_d
     struct hm_dns_view view = hm_dns_cluster_view(ctx);
     struct hm_dns_name apex;
     bool found = false;
-    bool may_be = has_own(hm_module_records(ctx), zone) && hm_dns_name_parse(zone, &apex) == HM_OK;
+    bool may_be =
+        has_static_records(hm_module_records(ctx), zone) && hm_dns_name_parse(zone, &apex) == HM_OK;
     while (may_be && !found && hm_dns_name_labels_before(&name, &apex) > 0) {
         HM_LOCAL(hm_arena, arena);
         char within[HM_DNS_NAME_TEXT_BYTES];
-        struct hm_dns_own own;
-        found = view.own(ctx, zone, hm_dns_own_name(&name, &apex, within), &arena, &own) &&
-                hm_dns_own_find(&own, HM_DNS_NS);
+        struct hm_dns_static own;
+        found = view.own(ctx, zone, hm_dns_static_name(&name, &apex, within), &arena, &own) &&
+                hm_dns_static_find(&own, HM_DNS_NS);
         hm_dns_name_strip(&name);
     }
     return found;
@@ -167,7 +168,7 @@ bool hm_dns_delegations_differ_by_service(const struct hm_dns_zones *own, struct
     }
     for (size_t i = 0; i < own->count && !differs; i++) {
         struct hm_dns_name zone, name;
-        differs = has_own(hm_module_records(ctx), own->items[i].name) &&
+        differs = has_static_records(hm_module_records(ctx), own->items[i].name) &&
                   hm_dns_name_parse(own->items[i].name, &zone) == HM_OK &&
                   hm_dns_name_prepend(hm_name_bytes(service), &zone, &name) == HM_OK &&
                   is_near_cut(ctx, own->items[i].name, name);
@@ -207,8 +208,8 @@ static void add_filed(const struct hm_dns_zones *own, const struct hm_dns_named 
     }
 }
 
-static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
-                    struct hm_dns_delegations *out)
+static void add_static(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
+                       struct hm_dns_delegations *out)
 {
     const struct hm_records *records = hm_module_records(ctx);
     for (size_t i = 0; i < own->count; i++) {
@@ -221,7 +222,7 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
             continue;
         }
         while ((at = hm_dns_walk_next(&walk, &within))) {
-            if (has_cut(out, &own->items[i], ctx, hm_dns_own_tail(within, &file), at->value)) {
+            if (has_cut(out, &own->items[i], ctx, hm_dns_static_tail(within, &file), at->value)) {
                 add_cut(own, at->key, out);
             }
         }
@@ -233,7 +234,7 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
 static void add_reverse(const struct hm_dns_zones *own, struct hm_dns_delegation item,
                         struct hm_dns_delegations *out)
 {
-    struct hm_dns_reverse_place at = {0};
+    struct hm_dns_reverse_cursor at = {0};
     struct hm_dns_name name;
     while (hm_dns_reverse_next(&item.zone.settings, &at, &name)) {
         item.name = hm_dns_text(&out->arena, hm_bytes_of_text(HM_DNS_NAME_TEXT(&name)));
@@ -272,7 +273,7 @@ bool hm_dns_delegations_look(struct hm_dns_delegations *delegations, const struc
             add_reverse(own, item, &fresh);
         }
     }
-    add_own(own, ctx, &fresh);
+    add_static(own, ctx, &fresh);
     if (is_same(delegations, &fresh)) {
         hm_dns_delegations_fini(&fresh);
         return false;

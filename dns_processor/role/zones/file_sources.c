@@ -42,7 +42,7 @@ struct source {
      * called. */
     bool commits;
     bool agreed;
-    bool told;
+    bool reported;
 };
 
 struct hm_dns_file_sources {
@@ -117,7 +117,7 @@ static void read_file(struct source *out, struct hm_conf_errors *errors)
     size_t before = errors->count + errors->dropped;
     struct hm_dns_content content = {.bytes_max = HM_DNS_BLOCKS_BYTES_MAX};
     struct hm_dns_file_reader reader = {
-        .context = &content, .open = hm_dns_file_open, .take = hm_dns_content_take};
+        .context = &content, .open = hm_dns_file_open, .deliver = hm_dns_content_add_record};
     if (hm_dns_name_parse(out->zone, &content.zone) != HM_OK) {
         return; /* this error was reported before */
     }
@@ -298,7 +298,7 @@ static void add_source(struct plan *plan, const struct source *source, struct hm
 /* ---- comparing files with the committed content ---- */
 
 /* Describes how the file differs from the committed content, and the remedy. Returns `text`. */
-static const char *difference(const struct source *source, char text[DIFFERENCE_BYTES])
+static const char *describe_difference(const struct source *source, char text[DIFFERENCE_BYTES])
 {
     if (source->broken) {
         snprintf(text, DIFFERENCE_BYTES,
@@ -317,21 +317,23 @@ static const char *difference(const struct source *source, char text[DIFFERENCE_
     return text;
 }
 
-static void tell_difference(struct hm_dns *dns, struct source *source)
+static void report_difference(struct hm_dns *dns, struct source *source)
 {
     char text[DIFFERENCE_BYTES];
-    if (!source->told) {
+    if (!source->reported) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "zone file differs", "zone=%s file=%s reason=\"%s\"",
-                      source->zone, source->path ? source->path : "-", difference(source, text));
-        source->told = true;
+                      source->zone, source->path ? source->path : "-",
+                      describe_difference(source, text));
+        source->reported = true;
     }
 }
 
 /* Marks a file that was configured before its zone was committed as the zone's initial content,
  * regardless of which of the two is written first. */
-static void note_founding(const struct source *source, struct hm_dns_named *zone)
+static void note_new_zone(const struct source *source, struct hm_dns_named *zone)
 {
-    zone->founds_file = source->path && !source->broken && (zone->founds_file || zone->index == 0);
+    zone->awaits_first_commit =
+        source->path && !source->broken && (zone->awaits_first_commit || zone->index == 0);
 }
 
 /* Decides whether to commit the file. As for other settings, the first node commits them for a new
@@ -346,13 +348,14 @@ static void look_at(struct hm_dns *dns, struct source *source, struct hm_dns_nam
     hm_dns_file_option_write(&source->option, &value);
     source->agreed =
         hm_bytes_equal(committed, hm_buf_view(&value)) && !has_forged_blocks(plan->records, source);
-    note_founding(source, zone);
-    zone->founds_file = zone->founds_file && committed.size == 0; /* no file is committed yet */
-    bool may_write = !source->broken && (source->commits || zone->founds_file);
+    note_new_zone(source, zone);
+    zone->awaits_first_commit =
+        zone->awaits_first_commit && committed.size == 0; /* no file is committed yet */
+    bool may_write = !source->broken && (source->commits || zone->awaits_first_commit);
     if (source->agreed) {
         source->commits = false;
     } else if (zone->index > 0 && !may_write) {
-        tell_difference(dns, source);
+        report_difference(dns, source);
     } else if (zone->index > 0) {
         add_source(plan, source, hm_buf_view(&value));
     }
@@ -406,7 +409,7 @@ static bool has_changed(const struct source *source)
 }
 
 /* Logs the errors of a file at the start. The committed content is kept. */
-static void tell_errors(struct hm_dns *dns, const struct hm_conf_errors *found)
+static void report_errors(struct hm_dns *dns, const struct hm_conf_errors *found)
 {
     HM_EACH(found->items, found->count, error) {
         hm_module_log(dns->ctx, HM_LOG_ERROR, "zone file not loaded", "at=%s:%u:%u reason=\"%s\"",
@@ -414,7 +417,7 @@ static void tell_errors(struct hm_dns *dns, const struct hm_conf_errors *found)
     }
 }
 
-static void tell_outside(struct hm_dns *dns, const struct source *source)
+static void report_outside(struct hm_dns *dns, const struct source *source)
 {
     if (source->outside) {
         hm_module_log(
@@ -440,25 +443,25 @@ static void read_next(struct hm_dns *dns, hm_ms now)
     sources->read_at = source ? now + 1 : HM_NEVER;
     if (source) {
         read_file(source, &found);
-        tell_errors(dns, &found);
-        tell_outside(dns, source);
+        report_errors(dns, &found);
+        report_outside(dns, source);
         source->commits =
             !source->broken && source->was_known && (source->commits || has_changed(source));
         sources->look_at = 0;
     }
 }
 
-static void configure(struct hm_dns *dns, const struct hm_conf_node *section,
-                      struct hm_conf_errors *errors)
+static void configure_sources(struct hm_dns *dns, const struct hm_conf_node *section,
+                              struct hm_conf_errors *errors)
 {
     HM_LOCAL(hm_conf_errors, found);
     struct hm_dns_file_sources *before = dns->file_sources;
     struct hm_dns_file_sources *sources = read_sources(section, !before, before ? errors : &found);
-    tell_errors(dns, &found);
+    report_errors(dns, &found);
     sources->read_at = before ? hm_module_now(dns->ctx) + 1 : HM_NEVER;
     HM_EACH(sources->items, sources->count, source) {
         const struct source *old = find_source(before, source->zone);
-        tell_outside(dns, source);
+        report_outside(dns, source);
         if (old) {
             source->was_known = true;
             source->was_broken = old->is_unread ? old->was_broken : old->broken;
@@ -478,7 +481,7 @@ static void configure(struct hm_dns *dns, const struct hm_conf_node *section,
 static void note_new_zones(struct hm_dns *dns)
 {
     for (size_t i = 0; dns->complete && i < dns->file_sources->count; i++) {
-        note_founding(&dns->file_sources->items[i], &dns->zones.items[i]);
+        note_new_zone(&dns->file_sources->items[i], &dns->zones.items[i]);
     }
 }
 
@@ -497,7 +500,7 @@ bool hm_dns_file_sources_agree(const struct hm_dns_file_sources *sources, const 
     return !source || (!source->is_unread && (source->agreed || source->broken));
 }
 
-static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
+static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     if (hm_dns_is_about(note, HM_DNS_SCOPE_FILES) || hm_dns_is_about(note, HM_DNS_SCOPE_ZONES) ||
         hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
@@ -505,7 +508,7 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
     }
 }
 
-static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
+static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
 {
     if (write != dns->file_sources->write) {
         return false;
@@ -534,7 +537,7 @@ static hm_ms look_deadline(const struct hm_dns *dns)
     return hm_min(look_at, sources->read_at);
 }
 
-static void tell_status(struct hm_dns *dns)
+static void report_status(struct hm_dns *dns)
 {
     for (size_t i = 0; i < dns->file_sources->count; i++) {
         const struct source *source = &dns->file_sources->items[i];
@@ -546,7 +549,7 @@ static void tell_status(struct hm_dns *dns)
         snprintf(key, sizeof key, "dns.file.%s", source->zone);
         char text[DIFFERENCE_BYTES];
         const char *state =
-            source->broken || !source->agreed ? difference(source, text) : "committed";
+            source->broken || !source->agreed ? describe_difference(source, text) : "committed";
         /* A node that has not reached its cluster yet has compared nothing. */
         if (source->path || (!source->agreed && dns->complete)) {
             hm_module_status_field(dns->ctx, key, "%s%s%s", source->path ? source->path : "",
@@ -560,13 +563,13 @@ static void end_sources(struct hm_dns *dns)
     free_sources(dns->file_sources);
 }
 
-const struct hm_dns_subsystem hm_dns_part_file_sources = {
-    .configure = configure,
+const struct hm_dns_subsystem hm_dns_subsystem_file_sources = {
+    .configure = configure_sources,
     .configured = note_new_zones,
-    .changed = see_change,
-    .written = see_written,
+    .changed = on_change,
+    .written = on_written,
     .tick = go_on,
     .deadline = look_deadline,
-    .status = tell_status,
+    .status = report_status,
     .fini = end_sources,
 };

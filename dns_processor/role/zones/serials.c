@@ -18,7 +18,7 @@ struct hm_dns_serials {
  * count. Fails if the base was changed meanwhile. `question`: the command that gets the result;
  * NULL: none. */
 static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
-                         const struct hm_role_request *question, hm_ms until)
+                         const struct hm_role_request *request, hm_ms until)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     HM_LOCAL(hm_arena, arena);
@@ -29,11 +29,11 @@ static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
     hm_dns_write_if_same(&write, records, HM_DNS_SCOPE_OPTIONS, key);
     hm_dns_write_if_same(&write, records, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone));
     hm_dns_write_change(&write, HM_DNS_SCOPE_OPTIONS, key, true, hm_buf_view(&value));
-    if (question) {
+    if (request) {
         static const struct hm_dns_written then = {
             .conflict = "the zone was changed concurrently: try again",
             .check = "check the serial with `hivemind dns query ZONE SOA`"};
-        hm_dns_reply_when_written(dns, question, &write, until, &then);
+        hm_dns_reply_when_written(dns, request, &write, until, &then);
     } else {
         dns->serials->write = hm_module_write(dns->ctx, &write, until);
     }
@@ -77,51 +77,53 @@ static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
 
 /* --- `hivemind dns serial` -------------------------------------------------------------------- */
 
-static void raise_serial(struct hm_dns *dns, const struct hm_role_request *question,
-                         const struct hm_dns_serial_ask *ask)
+static void raise_serial(struct hm_dns *dns, const struct hm_role_request *request,
+                         const struct hm_dns_serial_request *parameters)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     HM_LOCAL(hm_arena, arena);
-    const char *name = hm_dns_text(&arena, ask->zone);
+    const char *name = hm_dns_text(&arena, parameters->zone);
     struct hm_bytes base, words;
     enum hm_dns_sources sources;
     bool has_base = hm_dns_zone_option(records, name, HM_DNS_OPTION_SERIAL, &base);
     uint32_t present = dns->serial + hm_dns_serial_base(records, name);
-    if (!hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, ask->zone)) {
-        hm_dns_reply(dns, question->token, HM_NOT_FOUND,
+    if (!hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, parameters->zone)) {
+        hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "zone %.255s does not exist. Run `hivemind dns zones` to list the zones",
                      name);
-    } else if (!ask->imported && hm_dns_zone_option(records, name, HM_DNS_OPTION_SOURCES, &words) &&
+    } else if (!parameters->imported &&
+               hm_dns_zone_option(records, name, HM_DNS_OPTION_SOURCES, &words) &&
                hm_dns_sources_read(words, &sources) && sources == HM_DNS_SOURCES_SECONDARY) {
-        hm_dns_reply(dns, question->token, HM_DENIED,
+        hm_dns_reply(dns, request->token, HM_DENIED,
                      "%.255s is a secondary zone: raise the serial on its primary server", name);
-    } else if (ask->imported && has_base && !hm_dns_serial_before(present, ask->serial)) {
-        hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.status = HM_OK});
-    } else if (!ask->imported && !hm_dns_serial_before(present + 1, ask->serial)) {
-        hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT,
+    } else if (parameters->imported && has_base &&
+               !hm_dns_serial_before(present, parameters->serial)) {
+        hm_module_reply(dns->ctx, request->token, &(struct hm_reply){.status = HM_OK});
+    } else if (!parameters->imported && !hm_dns_serial_before(present + 1, parameters->serial)) {
+        hm_dns_reply(dns, request->token, HM_BAD_ARGUMENT,
                      "the serial of %.255s is %u, and secondaries would not treat %u as newer (RFC "
                      "1982). Use a serial from %u to %u",
-                     name, present, ask->serial, present + 2, present + INT32_MAX);
+                     name, present, parameters->serial, present + 2, present + INT32_MAX);
     } else {
-        write_serial(dns, name, ask->serial, question,
-                     hm_dns_reply_until(dns, question, ask->timeout_ms));
+        write_serial(dns, name, parameters->serial, request,
+                     hm_dns_reply_until(dns, request, parameters->timeout_ms));
     }
 }
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_dns_serial_ask ask;
-    if (question->number != HM_DNS_ASK_SERIAL || !dns->complete ||
-        !hm_dns_serial_ask_read(question->body, NULL, &ask)) {
+    struct hm_dns_serial_request parameters;
+    if (request->number != HM_DNS_REQUEST_SERIAL || !dns->complete ||
+        !hm_dns_serial_request_read(request->body, NULL, &parameters)) {
         return false;
     }
-    raise_serial(dns, question, &ask);
+    raise_serial(dns, request, &parameters);
     return true;
 }
 
 /* ---- role hooks ---- */
 
-static bool take_answer(struct hm_dns *dns, uint64_t write, const struct hm_reply *)
+static bool handle_reply(struct hm_dns *dns, uint64_t write, const struct hm_reply *)
 {
     bool is_ours = write == dns->serials->write;
     dns->serials->write = is_ours ? 0 : dns->serials->write;
@@ -133,12 +135,12 @@ static void look_again(struct hm_dns *dns)
     dns->serials->look_at = 0;
 }
 
-const struct hm_dns_subsystem hm_dns_part_serials = {
-    .keeps = HM_DNS_KEEPS(serials),
+const struct hm_dns_subsystem hm_dns_subsystem_serials = {
+    .keeps = HM_DNS_STATE(serials),
     .configured = look_again,
     .changed = follow_note,
-    .asked = take_question,
-    .written = take_answer,
+    .requested = handle_request,
+    .written = handle_reply,
     .tick = look_at_zones,
     .deadline = next_look,
 };

@@ -14,7 +14,7 @@
  * entries. */
 #define HEAD_BYTES 8u
 
-static const char *const order_words[] = {
+static const char *const order_keywords[] = {
     [HM_DNS_FILE_NONE] = "",
     [HM_DNS_FILE_LAST] = "last",
     [HM_DNS_FILE_FIRST] = "first",
@@ -97,7 +97,7 @@ struct hm_bytes hm_dns_block_key(struct hm_arena *arena, const char *zone, const
 void hm_dns_file_option_write(const struct hm_dns_file_option *option, struct hm_buf *out)
 {
     if (option->order != HM_DNS_FILE_NONE) {
-        hm_buf_printf(out, "%s %s", option->generation, order_words[option->order]);
+        hm_buf_printf(out, "%s %s", option->generation, order_keywords[option->order]);
     }
 }
 
@@ -112,8 +112,8 @@ struct hm_dns_file_option hm_dns_file_option_of(const struct hm_records *records
     memcpy(option.generation, value.data, HM_DNS_GENERATION_BYTES - 1);
     struct hm_bytes word = {value.data + HM_DNS_GENERATION_BYTES,
                             value.size - HM_DNS_GENERATION_BYTES};
-    for (size_t i = HM_DNS_FILE_LAST; i < HM_COUNT(order_words); i++) {
-        option.order = hm_bytes_equal(word, hm_bytes_of_text(order_words[i]))
+    for (size_t i = HM_DNS_FILE_LAST; i < HM_COUNT(order_keywords); i++) {
+        option.order = hm_bytes_equal(word, hm_bytes_of_text(order_keywords[i]))
                            ? (enum hm_dns_file_order)i
                            : option.order;
     }
@@ -138,7 +138,7 @@ static const struct hm_module_record *block_at(const struct hm_records *records,
 static bool get_name(struct hm_reader *names, struct hm_bytes *name, struct hm_bytes *value)
 {
     *name = hm_wire_get_sized(names, HM_DNS_NAME_TEXT_BYTES);
-    *value = hm_wire_get_sized(names, HM_DNS_OWN_BYTES_MAX);
+    *value = hm_wire_get_sized(names, HM_DNS_STATIC_BYTES_MAX);
     return !names->bad && name->size > 0;
 }
 

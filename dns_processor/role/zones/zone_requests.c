@@ -15,7 +15,7 @@
 #define ZONE_SHOWN_BYTES  256u /* limit; a domain name is not longer */
 
 /* Truncates an untrusted string from a record so that it fits into a message. */
-static struct hm_bytes shown(struct hm_bytes text)
+static struct hm_bytes truncate_text(struct hm_bytes text)
 {
     return (struct hm_bytes){text.data, hm_min(text.size, HM_WIRE_TEXT_BYTES_MAX)};
 }
@@ -51,8 +51,8 @@ static void list_namers(const struct hm_records *records, const char *zone, stru
     }
 }
 
-static void tell_zones(struct hm_module_ctx *ctx, const struct hm_role_request *question,
-                       struct hm_bytes after)
+static void reply_with_zones(struct hm_module_ctx *ctx, const struct hm_role_request *request,
+                             struct hm_bytes after)
 {
     const struct hm_records *records = hm_module_records(ctx);
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_ZONES, NULL);
@@ -67,12 +67,12 @@ static void tell_zones(struct hm_module_ctx *ctx, const struct hm_role_request *
             break;
         }
         struct hm_dns_list_zone *zone = &list.zones[list.zones_count++];
-        zone->zone = shown(at->key);
+        zone->zone = truncate_text(at->key);
         zone->index = at->index;
         list_namers(records, hm_dns_text(&arena, zone->zone), &arena, zone);
     }
     hm_dns_list_write(&list, &body);
-    hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
+    hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 
 /* Adds the serial, name count and age of a zone, if this node serves it. */
@@ -103,8 +103,8 @@ static void add_content(struct hm_dns *dns, const char *name, json_t *zones)
                                   (json_int_t)names, "age", (json_int_t)age_s));
 }
 
-static void tell_content(struct hm_dns *dns, const struct hm_role_request *question,
-                         struct hm_bytes after)
+static void reply_with_content(struct hm_dns *dns, const struct hm_role_request *request,
+                               struct hm_bytes after)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_ZONES, NULL);
@@ -115,7 +115,7 @@ static void tell_content(struct hm_dns *dns, const struct hm_role_request *quest
         HM_LOCAL(hm_arena, arena);
         add_content(dns, hm_dns_text(&arena, at->key), zones);
     }
-    hm_dns_reply_json(dns, question->token, zones);
+    hm_dns_reply_json(dns, request->token, zones);
 }
 
 /* A list of names, "a, b", with the total number. */
@@ -141,7 +141,7 @@ static void end_names(struct names *names)
 
 /* ---- zones that not all servers have ---- */
 
-static void tell_uneven(struct hm_dns *dns, const struct hm_role_request *question)
+static void reply_with_missing_zone(struct hm_dns *dns, const struct hm_role_request *request)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_ZONES, NULL);
@@ -176,7 +176,7 @@ static void tell_uneven(struct hm_dns *dns, const struct hm_role_request *questi
     }
     hm_free(nodes);
     (void)json_object_set_new(json_array_get(zones, 0), "more", json_integer(more - 1));
-    hm_dns_reply_json(dns, question->token, zones);
+    hm_dns_reply_json(dns, request->token, zones);
 }
 
 /* ---- deleting a zone ---- */
@@ -194,25 +194,25 @@ static void sort_namers(const struct hm_dns_zone_server *zone_servers, size_t co
     end_names(failed);
 }
 
-static void refuse_named(struct hm_dns *dns, const struct hm_role_request *question,
+static void refuse_named(struct hm_dns *dns, const struct hm_role_request *request,
                          struct hm_bytes zone, const struct hm_buf *live)
 {
-    hm_dns_reply(dns, question->token, HM_DENIED,
+    hm_dns_reply(dns, request->token, HM_DENIED,
                  "zone %.*s is still configured on %.*s. Remove it from dns.zones there and reload "
                  "(systemctl reload, or SIGHUP). A node that will not return stops counting after "
                  "`hivemind leave`, or when it is detected as failed",
                  shown_size(zone), (const char *)zone.data, HM_TEXT(*live));
 }
 
-static void tell_plan(struct hm_dns *dns, const struct hm_role_request *question,
-                      const struct hm_module_record *zone, const struct hm_buf *failed)
+static void reply_with_plan(struct hm_dns *dns, const struct hm_role_request *request,
+                            const struct hm_module_record *zone, const struct hm_buf *failed)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes keys;
     bool is_signed = hm_dns_zone_option(hm_module_records(dns->ctx), hm_dns_text(&arena, zone->key),
                                         HM_DNS_OPTION_SIGNING, &keys);
     hm_dns_reply(
-        dns, question->token, HM_OK,
+        dns, request->token, HM_OK,
         "Zone %.*s (log index %llu) is not configured on any DNS node. Its settings and static "
         "records will be deleted, and no new virtual hosts can be claimed in it.%s%s%.*s%s",
         shown_size(zone->key), (const char *)zone->key.data, (unsigned long long)zone->index,
@@ -274,7 +274,7 @@ static hm_dns_try forget_zone;
 /* Sends the next write, on condition that the zone has not changed, and that none of its former
  * servers has returned. A node that starts to serve it meanwhile, and is not seen here yet, creates
  * it again. */
-static void write_next(struct hm_dns *dns, const struct hm_role_request *question,
+static void write_next(struct hm_dns *dns, const struct hm_role_request *request,
                        const struct hm_module_record *zone, hm_ms until)
 {
     HM_LOCAL(hm_arena, arena);
@@ -292,7 +292,7 @@ static void write_next(struct hm_dns *dns, const struct hm_role_request *questio
         }
     }
     hm_dns_reply_when_written(
-        dns, question, &write, until,
+        dns, request, &write, until,
         &(struct hm_dns_written){
             .conflict = "the zone or its list of DNS nodes was changed concurrently: check "
                         "`hivemind dns zones`",
@@ -303,35 +303,35 @@ static void write_next(struct hm_dns *dns, const struct hm_role_request *questio
 }
 
 /* Called again after each write, until the zone itself is deleted. */
-static bool forget_zone(struct hm_dns *dns, const struct hm_role_request *question, hm_ms until)
+static bool forget_zone(struct hm_dns *dns, const struct hm_role_request *request, hm_ms until)
 {
     struct hm_module_ctx *ctx = dns->ctx;
-    struct hm_dns_forget_ask asked;
-    (void)hm_dns_forget_ask_read(question->body, NULL, &asked);
+    struct hm_dns_zone_operation requested;
+    (void)hm_dns_zone_operation_read(request->body, NULL, &requested);
     const struct hm_records *records = hm_module_records(ctx);
     const struct hm_module_record *zone =
-        hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, asked.zone);
+        hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, requested.zone);
     HM_LOCAL(hm_arena, arena);
     struct names live = {0};
     struct names failed = {0};
     size_t count;
     const struct hm_dns_zone_server *zone_servers =
-        hm_dns_zone_servers(records, hm_dns_text(&arena, asked.zone), &arena, &count);
+        hm_dns_zone_servers(records, hm_dns_text(&arena, requested.zone), &arena, &count);
     sort_namers(zone_servers, count, &live, &failed);
     /* This node serves it, but has not committed that yet. */
-    if (live.count == 0 && hm_dns_zones_find(&dns->zones, asked.zone)) {
+    if (live.count == 0 && hm_dns_zones_find(&dns->zones, requested.zone)) {
         add_name(&live, hm_bytes_of_text(hm_module_name(ctx)->text));
     }
     if (!zone) {
-        hm_dns_reply(dns, question->token, HM_NOT_FOUND,
+        hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "zone %.*s does not exist. Run `hivemind dns zones` to list the zones",
-                     shown_size(asked.zone), (const char *)asked.zone.data);
+                     shown_size(requested.zone), (const char *)requested.zone.data);
     } else if (live.count) {
-        refuse_named(dns, question, asked.zone, &live.text);
-    } else if (!asked.now) {
-        tell_plan(dns, question, zone, &failed.text);
+        refuse_named(dns, request, requested.zone, &live.text);
+    } else if (!requested.now) {
+        reply_with_plan(dns, request, zone, &failed.text);
     } else {
-        write_next(dns, question, zone, until);
+        write_next(dns, request, zone, until);
     }
     hm_buf_fini(&live.text);
     hm_buf_fini(&failed.text);
@@ -340,32 +340,32 @@ static bool forget_zone(struct hm_dns *dns, const struct hm_role_request *questi
 
 /* ---- hooks ---- */
 
-static bool take_question(struct hm_dns *dns, const struct hm_role_request *question)
+static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
     struct hm_module_ctx *ctx = dns->ctx;
-    struct hm_dns_forget_ask asked;
-    struct hm_dns_zones_ask page;
+    struct hm_dns_zone_operation requested;
+    struct hm_dns_zones_request page;
     if (!dns->complete) {
-        hm_dns_reply(dns, question->token, HM_NOT_READY,
+        hm_dns_reply(dns, request->token, HM_NOT_READY,
                      "this node has not loaded the cluster's zones yet. Try again, or run "
                      "`hivemind status` for details");
-    } else if (question->number == HM_DNS_ASK_ZONES &&
-               hm_dns_zones_ask_read(question->body, NULL, &page)) {
-        tell_zones(ctx, question, page.after);
-    } else if (question->number == HM_DNS_REQUEST_MISSING_ZONE) {
-        tell_uneven(dns, question);
-    } else if (question->number == HM_DNS_ASK_CONTENT &&
-               hm_dns_zones_ask_read(question->body, NULL, &page)) {
-        tell_content(dns, question, page.after);
-    } else if (question->number == HM_DNS_ASK_FORGET &&
-               hm_dns_forget_ask_read(question->body, NULL, &asked)) {
-        (void)forget_zone(dns, question, hm_dns_reply_until(dns, question, asked.timeout_ms));
+    } else if (request->number == HM_DNS_REQUEST_ZONES &&
+               hm_dns_zones_request_read(request->body, NULL, &page)) {
+        reply_with_zones(ctx, request, page.after);
+    } else if (request->number == HM_DNS_REQUEST_MISSING_ZONE) {
+        reply_with_missing_zone(dns, request);
+    } else if (request->number == HM_DNS_REQUEST_CONTENT &&
+               hm_dns_zones_request_read(request->body, NULL, &page)) {
+        reply_with_content(dns, request, page.after);
+    } else if (request->number == HM_DNS_REQUEST_FORGET &&
+               hm_dns_zone_operation_read(request->body, NULL, &requested)) {
+        (void)forget_zone(dns, request, hm_dns_reply_until(dns, request, requested.timeout_ms));
     } else {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES,
+        hm_dns_reply(dns, request->token, HM_BAD_BYTES,
                      "the dns role of this node does not support the request, probably because it "
                      "runs a different release");
     }
     return true;
 }
 
-const struct hm_dns_subsystem hm_dns_part_zone_requests = {.asked = take_question};
+const struct hm_dns_subsystem hm_dns_subsystem_zone_requests = {.requested = handle_request};

@@ -182,9 +182,9 @@ bool hm_dns_zone_servers_add(const struct hm_records *records, const char *zone,
 
 /* Adds the records of this node, on condition that the zone still exists. A zone that was deleted
  * meanwhile has to be created first. */
-static void add_own(const struct hm_records *records, const struct hm_dns_self *self,
-                    const struct hm_dns_zones *zones, struct hm_arena *arena,
-                    struct hm_module_write *out)
+static void add_local_records(const struct hm_records *records, const struct hm_dns_self *self,
+                              const struct hm_dns_zones *zones, struct hm_arena *arena,
+                              struct hm_module_write *out)
 {
     for (size_t i = 0; i < zones->count && out->changes_count < CHANGES_MAX; i++) {
         const struct hm_dns_named *zone = &zones->items[i];
@@ -194,8 +194,8 @@ static void add_own(const struct hm_records *records, const struct hm_dns_self *
     }
 }
 
-static void take_out(const struct hm_records *records, const struct hm_dns_self *self,
-                     const struct hm_dns_zones *zones, struct hm_module_write *out)
+static void remove_server(const struct hm_records *records, const struct hm_dns_self *self,
+                          const struct hm_dns_zones *zones, struct hm_module_write *out)
 {
     struct hm_name node = hm_name_lower(self->name);
     struct hm_bytes own = hm_name_bytes(&node);
@@ -222,7 +222,7 @@ bool hm_dns_zone_servers_write(const struct hm_records *records, const struct hm
                                struct hm_module_write *out)
 {
     *out = hm_dns_write_new(arena, CHANGES_MAX);
-    add_own(records, self, zones, arena, out);
-    take_out(records, self, zones, out);
+    add_local_records(records, self, zones, arena, out);
+    remove_server(records, self, zones, out);
     return out->changes_count > 0;
 }

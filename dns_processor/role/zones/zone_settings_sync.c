@@ -9,7 +9,7 @@
 #define ARRIVAL_MS        10000 /* time allowed for a write to be applied locally */
 #define ITEMS_PER_REST_MS 100u  /* pause 1 ms per this many scanned items */
 
-struct hm_dns_commit_zone_settings {
+struct hm_dns_zone_settings_sync {
     uint64_t write;         /* the pending write; 0: none */
     uint64_t written_index; /* index of the event of the last write */
     hm_ms names_at;         /* earliest time to write which node serves which zone */
@@ -17,18 +17,18 @@ struct hm_dns_commit_zone_settings {
 };
 
 /* Logs once that the committed settings of a zone differ from this node's configuration. */
-static void tell_zone(struct hm_dns *dns, struct hm_dns_named *zone)
+static void log_zone_difference(struct hm_dns *dns, struct hm_dns_named *zone)
 {
     bool news = zone->agreement == HM_DNS_ZONE_DIFFERS || zone->agreement == HM_DNS_ZONE_UNSOUND;
     const struct hm_records *records = hm_module_records(dns->ctx);
-    if (!news || zone->told || (zone->commits && !hm_dns_zone_loses_copy(zone, records))) {
+    if (!news || zone->reported || (zone->commits && !hm_dns_zone_loses_copy(zone, records))) {
         return;
     }
     HM_LOCAL(hm_buf, text);
     hm_dns_zones_describe(zone, records, &text);
     hm_module_log(dns->ctx, HM_LOG_WARN, "zone configuration differs", "zone=%s state=\"%.*s\"",
                   zone->name, HM_TEXT(text));
-    zone->told = true;
+    zone->reported = true;
 }
 
 /* After a DNS server was revoked, removes records in scope dns.vhosts_allow whose key has no
@@ -65,8 +65,8 @@ static bool write_names(struct hm_dns *dns, struct hm_arena *arena, struct hm_mo
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     hm_ms now = hm_module_now(dns->ctx);
-    if (now < dns->commit_zone_settings->names_at) {
-        dns->zones.write_at = hm_min(dns->commit_zone_settings->names_at, dns->zones.write_at);
+    if (now < dns->zone_settings_sync->names_at) {
+        dns->zones.write_at = hm_min(dns->zone_settings_sync->names_at, dns->zones.write_at);
         return false;
     }
     if (!hm_dns_zone_servers_write(records, &dns->self, &dns->zones, arena, write) &&
@@ -74,7 +74,7 @@ static bool write_names(struct hm_dns *dns, struct hm_arena *arena, struct hm_mo
         !write_stray_allowed(dns, arena, write)) {
         return false;
     }
-    dns->commit_zone_settings->names_at = now + HM_DNS_WRITE_AGAIN_MS;
+    dns->zone_settings_sync->names_at = now + HM_DNS_WRITE_AGAIN_MS;
     return true;
 }
 
@@ -83,11 +83,11 @@ static void write_zones(struct hm_dns *dns)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_module_write write;
-    if (!dns->commit_zone_settings->write && dns->complete) {
+    if (!dns->zone_settings_sync->write && dns->complete) {
         if (hm_dns_zones_write(&dns->zones, hm_module_now(dns->ctx), hm_module_records(dns->ctx),
                                &dns->self, &arena, &write) ||
             write_names(dns, &arena, &write)) {
-            dns->commit_zone_settings->write = hm_module_write(dns->ctx, &write, HM_NEVER);
+            dns->zone_settings_sync->write = hm_module_write(dns->ctx, &write, HM_NEVER);
         }
     }
 }
@@ -97,9 +97,9 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     /* Wait until the last write is applied locally. Before that, another write would conflict,
      * and the zones would seem to differ. With many zones, the next write covers other zones
      * anyway. */
-    bool whole = hm_module_index(dns->ctx) >= dns->commit_zone_settings->written_index;
+    bool whole = hm_module_index(dns->ctx) >= dns->zone_settings_sync->written_index;
     for (size_t i = 0; i < dns->zones.count && whole && !dns->changes_wait; i++) {
-        tell_zone(dns, &dns->zones.items[i]);
+        log_zone_difference(dns, &dns->zones.items[i]);
     }
     if (whole || dns->zones.count > HM_DNS_CLUSTER_ZONES_MAX) {
         write_zones(dns);
@@ -110,21 +110,22 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
      * thousands. */
     size_t looked = dns->zones.count +
                     hm_dns_record_count(hm_module_records(dns->ctx), HM_DNS_SCOPE_NAMED, NULL);
-    if (!dns->commit_zone_settings->write) {
-        dns->commit_zone_settings->rests_until = now + looked / ITEMS_PER_REST_MS;
+    if (!dns->zone_settings_sync->write) {
+        dns->zone_settings_sync->rests_until = now + looked / ITEMS_PER_REST_MS;
     }
 }
 
 /* Returns the time of the next scan. Only one write is in flight at a time. */
 static hm_ms writing_deadline(const struct hm_dns *dns)
 {
-    hm_ms at = hm_max(dns->zones.write_at, dns->commit_zone_settings->rests_until);
-    return dns->complete && !dns->commit_zone_settings->write ? at : HM_NEVER;
+    hm_ms at = hm_max(dns->zones.write_at, dns->zone_settings_sync->rests_until);
+    return dns->complete && !dns->zone_settings_sync->write ? at : HM_NEVER;
 }
 
 /* Handles the result of the write for one zone. Returns true if the zone still differs, so that
  * another write may be needed. */
-static bool take_zone(struct hm_dns *dns, struct hm_dns_named *zone, const struct hm_reply *answer)
+static bool handle_zone_result(struct hm_dns *dns, struct hm_dns_named *zone,
+                               const struct hm_reply *answer)
 {
     bool again = false;
     zone->in_write = false;
@@ -144,22 +145,22 @@ static bool take_zone(struct hm_dns *dns, struct hm_dns_named *zone, const struc
 }
 
 /* Handles the result of a write. On HM_CONFLICT, another node's change will arrive soon. */
-static bool take_answer(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
+static bool handle_reply(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
 {
     struct hm_module_ctx *ctx = dns->ctx;
     bool again = false;
-    if (write != dns->commit_zone_settings->write) {
+    if (write != dns->zone_settings_sync->write) {
         return false;
     }
-    dns->commit_zone_settings->write = 0;
-    dns->commit_zone_settings->written_index =
-        hm_max(dns->commit_zone_settings->written_index, answer->index);
+    dns->zone_settings_sync->write = 0;
+    dns->zone_settings_sync->written_index =
+        hm_max(dns->zone_settings_sync->written_index, answer->index);
     dns->zones.write_at = 0;
     if (answer->index > hm_module_index(ctx)) { /* the changed records have not arrived yet */
-        dns->commit_zone_settings->names_at = hm_module_now(ctx) + HM_DNS_WRITE_AGAIN_MS;
+        dns->zone_settings_sync->names_at = hm_module_now(ctx) + HM_DNS_WRITE_AGAIN_MS;
     }
     HM_EACH(dns->zones.items, dns->zones.count, zone) {
-        again = (zone->in_write && take_zone(dns, zone, answer)) || again;
+        again = (zone->in_write && handle_zone_result(dns, zone, answer)) || again;
     }
     if (again) {
         hm_dns_catalog_sync_zones(dns, false);
@@ -167,9 +168,9 @@ static bool take_answer(struct hm_dns *dns, uint64_t write, const struct hm_repl
     return true;
 }
 
-const struct hm_dns_subsystem hm_dns_part_commit_zone_settings = {
-    .keeps = HM_DNS_KEEPS(commit_zone_settings),
-    .written = take_answer,
+const struct hm_dns_subsystem hm_dns_subsystem_zone_settings_sync = {
+    .keeps = HM_DNS_STATE(zone_settings_sync),
+    .written = handle_reply,
     .tick = write_what_is_due,
     .deadline = writing_deadline,
 };

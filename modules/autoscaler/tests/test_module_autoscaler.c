@@ -9,9 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HOSTS_MAX 8
-#define ASKS_MAX  16
-#define OTHER     99 /* the id of another autoscaler */
+#define HOSTS_MAX    8
+#define REQUESTS_MAX 16
+#define OTHER        99 /* the id of another autoscaler */
 
 /* The cluster, as the module sees it. Host i is named "wI". */
 static struct {
@@ -28,7 +28,7 @@ static struct {
     struct {
         uint64_t number;
         size_t host;
-    } asks[ASKS_MAX];
+    } asks[REQUESTS_MAX];
     size_t ask_count;
 } world;
 
@@ -141,7 +141,7 @@ enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outg
     if (ask->number == HM_HOST_DRAIN) {
         world.hosts[host].is_drained = true;
     } else {
-        assert_true(world.ask_count < ASKS_MAX);
+        assert_true(world.ask_count < REQUESTS_MAX);
         world.asks[world.ask_count++].host = host;
     }
     *number = world.ask_count;
@@ -322,13 +322,13 @@ TEST(test_failed_orders)
     set_up(&ctx, 1);
     ctx.module->status(&ctx);
     assert_non_null(
-        strstr(fixture_text(&ctx.facts), "failing pool web=this node cannot run /start"));
+        strstr(fixture_text(&ctx.details), "failing pool web=this node cannot run /start"));
     run_for(&ctx, 10, "start 1,");
     run_for(&ctx, 290, "");
     run_for(&ctx, 20, "");
     ctx.module->status(&ctx);
-    assert_non_null(
-        strstr(fixture_text(&ctx.facts), "failing pool web=the last start or stop command failed"));
+    assert_non_null(strstr(fixture_text(&ctx.details),
+                           "failing pool web=the last start or stop command failed"));
     run_for(&ctx, 60, "start 1,"); /* a minute later, with the number of the same machine */
     run_for(&ctx, 300 + 100, "");  /* two minutes after that one has failed */
     run_for(&ctx, 30, "start 1,");

@@ -55,7 +55,7 @@ TEST(test_blocking)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char target[64] = "";
         memcpy(target, cases[i].before, strlen(cases[i].before));
-        struct hm_consul_blocking found = hm_consul_blocking_take(target);
+        struct hm_consul_blocking found = hm_consul_blocking_extract(target);
         assert_string_equal(target, cases[i].after);
         assert_int_equal(found.index, cases[i].index);
         assert_int_equal(found.wait_ms, cases[i].wait_ms);
@@ -106,7 +106,7 @@ TEST(test_a_session_without_an_id_holds_no_key)
     load_record(&records, HM_SCOPE_KEYS, "unlocked", &key);
     size_t position = hm_records_range(&records, HM_SCOPE_KEY_SESSIONS).first;
     hm_write_begin(&write, &arena);
-    hm_keys_end_session(&records, records.items[position], 1, &arena, &write);
+    hm_consul_keys_end_session(&records, records.items[position], 1, &arena, &write);
     assert_int_equal(write.changes_count, 1);
     assert_string_equal(write.changes[0].scope.text, HM_SCOPE_KEY_SESSIONS);
 }

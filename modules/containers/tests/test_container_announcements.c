@@ -124,17 +124,17 @@ TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
     for (int i = 0; i < 2; i++) {
         send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
         expect_services(&ctx, "shop:81 ours.example +");
-        hm_buf_clear(&ctx.facts);
+        hm_buf_clear(&ctx.details);
         ctx.module->status(&ctx);
-        assert_non_null(strstr(fixture_text(&ctx.facts), "both=shop.outside is outside;"));
-        assert_non_null(strstr(fixture_text(&ctx.facts), "outside=shop.outside is outside;"));
+        assert_non_null(strstr(fixture_text(&ctx.details), "both=shop.outside is outside;"));
+        assert_non_null(strstr(fixture_text(&ctx.details), "outside=shop.outside is outside;"));
     }
     sites[0].name = hm_bytes_of_text("shop.outside\nx forged a line; of its own");
     send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 1});
     send_list(&ctx, &(struct hm_containers){0});
-    hm_buf_clear(&ctx.facts);
+    hm_buf_clear(&ctx.details);
     ctx.module->status(&ctx);
-    assert_null(strstr(fixture_text(&ctx.facts), "forged"));
+    assert_null(strstr(fixture_text(&ctx.details), "forged"));
     fixture_fini(&ctx);
 }
 

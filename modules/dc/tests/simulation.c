@@ -21,7 +21,7 @@
 
 #define DCS_MAX       HM_DC_SITES_MAX
 #define NODES_MAX     3u
-#define ASKS_MAX      32768u
+#define REQUESTS_MAX  32768u
 #define LINK_MS       50u  /* one way between two DCs, */
 #define FAR_MS        250u /* by satellite, or over a full line */
 #define NEAR_MS       1u   /* the same between the two that are near each other */
@@ -68,7 +68,7 @@ static struct {
     struct sim_world world;
     struct dc dcs[DCS_MAX];
     size_t count;
-    struct ask asks[ASKS_MAX];
+    struct ask asks[REQUESTS_MAX];
     size_t ask_count;
     size_t decisions;
     hm_ms link_ms;
@@ -264,8 +264,8 @@ static void hear_answer(void *context, uint64_t number, struct hm_bytes bytes)
     struct node *from = ask->from;
     (void)context;
     if (from->node && from->starts == ask->starts && !is_cut(from, ask->to)) {
-        hm_node_cluster_answered(from->node, fed.world.now, ask->call,
-                                 bytes.size ? HM_OK : HM_UNREACHABLE, bytes);
+        hm_node_cluster_reply(from->node, fed.world.now, ask->call,
+                              bytes.size ? HM_OK : HM_UNREACHABLE, bytes);
         pump(from);
     }
 }
@@ -277,7 +277,7 @@ static void hear_question(void *context, uint64_t number, struct hm_bytes bytes)
         return;
     }
     if (to->node) {
-        hm_node_cluster_asked(to->node, fed.world.now, number, bytes);
+        hm_node_cluster_request(to->node, fed.world.now, number, bytes);
         pump(to);
     } else {
         sim_after(&fed.world, link_ms(fed.asks[number].from, to), hear_answer, NULL, number);
@@ -287,17 +287,17 @@ static void hear_question(void *context, uint64_t number, struct hm_bytes bytes)
 /* A question has a connection of its own, and leaves after two round trips:
  * core/io/federation_client.c. While there are faults, some questions are lost, late, or come
  * twice. */
-static void ask_cluster(struct node *from, const struct hm_io_action *act)
+static void ask_cluster(struct node *from, const struct hm_io_action *action)
 {
-    size_t number = fed.ask_count++ % ASKS_MAX;
+    size_t number = fed.ask_count++ % REQUESTS_MAX;
     bool is_calm = fed.world.now >= fed.until;
     struct ask *ask = &fed.asks[number];
-    *ask = (struct ask){from, node_at(&act->addr), from->starts, act->number};
+    *ask = (struct ask){from, node_at(&action->addr), from->starts, action->number};
     hm_ms delay = 5 * link_ms(from, ask->to);
     for (int copies = is_calm || !sim_chance(&fed.world, 30) ? 1 : 2 * sim_chance(&fed.world, 500);
          copies; copies--) {
         sim_after_with(&fed.world, delay, hear_question, ask->to, number,
-                       hm_bytes_copy(act->bytes));
+                       hm_bytes_copy(action->bytes));
         delay += sim_between(&fed.world, 100, 25000);
     }
 }
@@ -319,14 +319,15 @@ static void arrive(void *context, uint64_t cluster, struct hm_bytes bytes)
     }
 }
 
-static void send_to_node(const struct node *from, const struct hm_io_action *act)
+static void send_to_node(const struct node *from, const struct hm_io_action *action)
 {
     struct hm_buf bytes = {0};
     hm_put_u8(&bytes, (uint8_t)(from - from->dc->nodes));
-    hm_put_u8(&bytes, act->stream);
-    hm_buf_append(&bytes, act->to.bytes, sizeof act->to.bytes);
-    hm_buf_append(&bytes, act->bytes.data, act->bytes.size);
-    sim_after_with(&fed.world, 1, arrive, node_at(&act->addr), from->cluster, hm_buf_view(&bytes));
+    hm_put_u8(&bytes, action->stream);
+    hm_buf_append(&bytes, action->to.bytes, sizeof action->to.bytes);
+    hm_buf_append(&bytes, action->bytes.data, action->bytes.size);
+    sim_after_with(&fed.world, 1, arrive, node_at(&action->addr), from->cluster,
+                   hm_buf_view(&bytes));
 }
 
 static void answer_people(struct hm_bytes bytes)
@@ -341,13 +342,13 @@ static void answer_people(struct hm_bytes bytes)
     hm_arena_fini(&arena);
 }
 
-static void submit(struct node *node, const struct hm_io_action *act)
+static void submit(struct node *node, const struct hm_io_action *action)
 {
     hm_ms still_until = node->dc->still_until;
     hm_ms still = still_until > fed.world.now ? still_until - fed.world.now : 0;
     node->disk.latency_min = still;
     node->disk.latency_max = still + 4;
-    sim_disk_submit(&node->disk, act->ops, act->op_count, act->number);
+    sim_disk_submit(&node->disk, action->ops, action->op_count, action->number);
 }
 
 static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
@@ -363,24 +364,24 @@ static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
 
 static void pump(struct node *node)
 {
-    struct hm_io_action act;
-    while (!fed.world.failed && hm_node_output(node->node, &act)) {
-        if (act.kind == HM_IO_ACTION_SEND) {
-            send_to_node(node, &act);
-        } else if (act.kind == HM_IO_ACTION_DISK) {
-            submit(node, &act);
-        } else if (act.kind == HM_IO_ACTION_CLUSTER) {
-            node->cluster = act.number;
-        } else if (act.kind == HM_IO_ACTION_ASK) {
-            ask_cluster(node, &act);
-        } else if (act.kind == HM_IO_ACTION_REPLY && act.number & HM_NODE_OTHER_CLUSTER) {
-            uint64_t number = act.number & ~HM_NODE_OTHER_CLUSTER;
+    struct hm_io_action action;
+    while (!fed.world.failed && hm_node_output(node->node, &action)) {
+        if (action.kind == HM_IO_ACTION_SEND) {
+            send_to_node(node, &action);
+        } else if (action.kind == HM_IO_ACTION_DISK) {
+            submit(node, &action);
+        } else if (action.kind == HM_IO_ACTION_CLUSTER) {
+            node->cluster = action.number;
+        } else if (action.kind == HM_IO_ACTION_CLUSTER_REQUEST) {
+            ask_cluster(node, &action);
+        } else if (action.kind == HM_IO_ACTION_REPLY && action.number & HM_NODE_OTHER_CLUSTER) {
+            uint64_t number = action.number & ~HM_NODE_OTHER_CLUSTER;
             sim_after_with(&fed.world, link_ms(node, fed.asks[number].from), hear_answer, NULL,
-                           number, hm_bytes_copy(act.bytes));
-        } else if (act.kind == HM_IO_ACTION_REPLY) {
-            answer_people(act.bytes);
-        } else if (act.kind == HM_IO_ACTION_STOPPED) {
-            sim_fail(&fed.world, "a node has stopped: %s", hm_status_text(act.status));
+                           number, hm_bytes_copy(action.bytes));
+        } else if (action.kind == HM_IO_ACTION_REPLY) {
+            answer_people(action.bytes);
+        } else if (action.kind == HM_IO_ACTION_STOPPED) {
+            sim_fail(&fed.world, "a node has stopped: %s", hm_status_text(action.status));
         }
     }
     look(node);
@@ -447,7 +448,7 @@ __attribute__((format(printf, 3, 4))) static void command(struct dc *dc, uint32_
         if (node->node) {
             HM_LOCAL(hm_buf, bytes);
             sim_trace(&fed.world, "dc%02zu: command %u: %s", (size_t)(dc - fed.dcs), number, text);
-            hm_message_encode(&bytes, &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dc"),
+            hm_message_encode(&bytes, &HM_MSG(role_call, .call = 1, .role = hm_name_of("dc"),
                                               .timeout_ms = 15000, .number = number,
                                               .body = hm_bytes_of_text(text)));
             fed.answered = false;

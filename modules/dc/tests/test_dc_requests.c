@@ -18,11 +18,11 @@ TEST(test_questions_of_another_dc)
         struct hm_buf question = {0};
         uint8_t *bytes = hm_alloc(size, 1);
         message =
-            HM_MSG(role_ask, .role = hm_name_of("dc"),
+            HM_MSG(role_call, .role = hm_name_of("dc"),
                    .number = i == 1 ? HM_DC_REMOVE : HM_DC_PEER_REQUEST, .body = {bytes, size});
         hm_message_encode(&question, &message);
         hm_buf_clear(&cluster.reply);
-        hm_node_cluster_asked(cluster.nodes[dc], cluster.now, 1, hm_buf_view(&question));
+        hm_node_cluster_request(cluster.nodes[dc], cluster.now, 1, hm_buf_view(&question));
         drain(&cluster, dc);
         if (i == 1) {
             assert_int_equal(cluster.reply.size, 0); /* dropped: not a request for other clusters */
@@ -64,7 +64,7 @@ TEST(test_nodes_with_different_addresses_agree_on_those_of_their_dc)
     size_t dc = start(&cluster, "x1", &module, false);
     start(&cluster, "x2", &module, false);
     run_for(&cluster, 3000);
-    message = HM_MSG(role_ask, .role = hm_name_of("dc"), .number = HM_DC_ADD, .timeout_ms = 20000,
+    message = HM_MSG(role_call, .role = hm_name_of("dc"), .number = HM_DC_ADD, .timeout_ms = 20000,
                      .body = hm_bytes_of_text("- dc-1,10.9.9.9,9610"));
     tell(&cluster, dc, &message);
     dc_changes = 0;

@@ -207,12 +207,12 @@ TEST(only_what_the_log_granted_is_requested)
     assert_int_equal(ctx.seq, seq);
     refuse(&ctx, &(struct hm_refusals){&(struct hm_claim_refusal){{0}}, 1});
     ctx.module->status(&ctx);
-    assert_non_null(strstr(fixture_text(&ctx.facts),
+    assert_non_null(strstr(fixture_text(&ctx.details),
                            "failing virtual hosts=this host has reached the limit of 1024"));
     refusal = (struct hm_claim_refusal){.reason = hm_bytes_of_text("no room for --internal")};
     refuse(&ctx, &refusals);
     ctx.module->status(&ctx);
-    assert_non_null(strstr(fixture_text(&ctx.facts), "failing rules=no room for --internal"));
+    assert_non_null(strstr(fixture_text(&ctx.details), "failing rules=no room for --internal"));
     fixture_init(&again, &hm_host_module, true);
     hm_buf_append(&again.kept, ctx.kept.data, ctx.kept.size);
     assert_int_equal(fixture_start(&again, NEEDED, &error), HM_OK);
@@ -266,8 +266,8 @@ TEST(drains_one_or_all)
     announce(&ctx, "new", 1);
     expect_services(&ctx, "web:80 *, api:90, new:1 *");
     ctx.module->status(&ctx);
-    assert_string_equal(fixture_text(&ctx.facts), "services=3 (1 registered at runtime)\n"
-                                                  "draining services=web:80, new:1\n");
+    assert_string_equal(fixture_text(&ctx.details), "services=3 (1 registered at runtime)\n"
+                                                    "draining services=web:80, new:1\n");
     drain(&ctx, "", false);
     expect_services(&ctx, "web:80, api:90, new:1");
     fixture_fini(&ctx);
@@ -369,12 +369,12 @@ TEST(autoscalers_drain_the_host)
         ctx.doubts_roles = true;
         ctx.module->role_request(&ctx, &question);
         ctx.module->status(&ctx);
-        assert_null(strstr(fixture_text(&ctx.facts), "draining"));
+        assert_null(strstr(fixture_text(&ctx.details), "draining"));
         ctx.doubts_roles = false;
         ctx.module->role_request(&ctx, &question);
         assert_int_equal(strncmp(fixture_text(&ctx.answer), "DENIED", 6) == 0, i == 1);
         ctx.module->status(&ctx);
-        assert_int_equal(strstr(fixture_text(&ctx.facts), "draining") != NULL, i == 2);
+        assert_int_equal(strstr(fixture_text(&ctx.details), "draining") != NULL, i == 2);
     }
     assert_int_equal(ctx.drained.size, 0); /* a stopped machine may be started again */
     fixture_fini(&ctx);
@@ -438,7 +438,7 @@ TEST(every_finding_is_reported)
 {
     struct hm_module_ctx ctx;
     struct hm_conf_errors errors = {0};
-    struct hm_buf told = {0};
+    struct hm_buf reported = {0};
     fixture_init(&ctx, &hm_host_module, false);
     const struct hm_conf_node *root =
         fixture_conf(&ctx, NEEDED "services:\n"
@@ -447,9 +447,9 @@ TEST(every_finding_is_reported)
                                   "- {name: a, port: 2}\n"
                                   "- {name: A, port: 2}\n");
     ctx.module->check(NULL, root, &errors);
-    hm_conf_errors_print(&errors, &told);
+    hm_conf_errors_print(&errors, &reported);
     assert_string_equal(
-        fixture_text(&told),
+        fixture_text(&reported),
         "a.yaml:5:22: the check has no type; set tcp: true, http, https or command, or remove the "
         "check\n"
         "a.yaml:6:3: service 'a' on port 2 is already declared in a.yaml:4; remove one of the "
@@ -457,7 +457,7 @@ TEST(every_finding_is_reported)
         "a.yaml:7:3: service 'A' on port 2 is already declared in a.yaml:4; remove one of the "
         "declarations\n");
     hm_conf_errors_fini(&errors);
-    hm_buf_fini(&told);
+    hm_buf_fini(&reported);
     fixture_fini(&ctx);
 }
 

@@ -425,8 +425,8 @@ TEST(what_passed_stays_served_over_a_restart)
 TEST(a_program_that_fails_during_a_restart_has_failed)
 {
     struct hm_label tag = {hm_name_of("check=told every=90000 id=a")};
-    struct hm_message told = HM_MSG(change_instance, .service = hm_name_of("web"), .port = 80,
-                                    .what = HM_PASSES, .id = hm_bytes_of_text("a"));
+    struct hm_message reported = HM_MSG(change_instance, .service = hm_name_of("web"), .port = 80,
+                                        .what = HM_PASSES, .id = hm_bytes_of_text("a"));
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED);
     ctx.joined = 7;
@@ -434,11 +434,11 @@ TEST(a_program_that_fails_during_a_restart_has_failed)
                                      &HM_MSG(announce, .service = hm_name_of("web"), .port = 80,
                                              .tags = &tag, .tags_count = 1)),
                      HM_OK);
-    assert_int_equal(fixture_request(&ctx, NULL, &told), HM_OK);
+    assert_int_equal(fixture_request(&ctx, NULL, &reported), HM_OK);
     expect_services(&ctx, "web:80 +");
     restart_node(&ctx);
-    told.change_instance.what = HM_FAILS;
-    assert_int_equal(fixture_request(&ctx, NULL, &told), HM_OK);
+    reported.change_instance.what = HM_FAILS;
+    assert_int_equal(fixture_request(&ctx, NULL, &reported), HM_OK);
     ctx.joined = 7;
     fixture_advance(&ctx, ctx.now + 50);
     expect_services(&ctx, "web:80 ?");
@@ -448,7 +448,7 @@ TEST(a_program_that_fails_during_a_restart_has_failed)
 /* One check from its start to its end, answered with `answer`. */
 static void http_check_once(struct hm_module_ctx *ctx, int listening, const char *answer)
 {
-    char asked[1024];
+    char requested[1024];
     if (ctx->watches[0].fd < 0) { /* the first one begins with the node */
         fixture_advance(ctx, ctx->now + 1000);
     }
@@ -463,12 +463,12 @@ static void http_check_once(struct hm_module_ctx *ctx, int listening, const char
     while (size < 0) {
         fixture_poll(ctx, fd);
         fixture_advance(ctx, ctx->now);
-        size = read(fd, asked, sizeof asked - 1);
+        size = read(fd, requested, sizeof requested - 1);
     }
-    asked[size] = '\0';
+    requested[size] = '\0';
     static const char request[] = "GET /health HTTP/1.1\r\nHost: shop.example\r\n";
-    assert_memory_equal(asked, request, sizeof request - 1);
-    assert_string_equal(asked + size - 4, "\r\n\r\n");
+    assert_memory_equal(requested, request, sizeof request - 1);
+    assert_string_equal(requested + size - 4, "\r\n\r\n");
     assert_int_equal(write(fd, answer, strlen(answer)), (ssize_t)strlen(answer));
     close(fd);
     for (int i = 0; i < 100 && ctx->watches[0].fd >= 0; i++) {

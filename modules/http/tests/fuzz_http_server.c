@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct hm_http_api api;
 static struct hm_random random_bytes; /* of the HTTP thread while it answers */
-static unsigned asked;
+static unsigned requested;
 
 /* ---- the node ---- */
 
@@ -59,22 +59,22 @@ static enum hm_message_kind answer_to(struct hm_bytes body)
 static void reply(void (*take)(void *user, const struct hm_reply *reply), void *user,
                   struct hm_bytes body)
 {
-    bool fails = ++asked > ASKED_MAX || hm_random_below(&random_bytes, 8) == 0;
+    bool fails = ++requested > ASKED_MAX || hm_random_below(&random_bytes, 8) == 0;
     take(user, &(struct hm_reply){.status = fails ? HM_TIMEOUT : HM_OK,
                                   .body = fails ? (struct hm_bytes){0} : body});
 }
 
 static void answer(struct hm_module_ctx *ctx, void *argument)
 {
-    struct hm_http_question *question = argument;
+    struct hm_http_node_request *question = argument;
     struct hm_arena arena = {0};
     struct hm_buf body = {0};
     struct hm_message message;
     (void)ctx;
     hm_message_generate(&random_bytes, answer_to(hm_buf_view(&question->body)), &arena, &message);
     hm_message_encode(&body, &message);
-    reply(question->take, question->user, hm_buf_view(&body));
-    hm_http_question_free(question);
+    reply(question->deliver, question->user, hm_buf_view(&body));
+    hm_http_node_request_free(question);
     hm_buf_fini(&body);
     hm_arena_fini(&arena);
 }
@@ -83,7 +83,7 @@ static void end_wait(struct hm_module_ctx *ctx, void *argument)
 {
     struct hm_http_wait *wait = argument;
     (void)ctx;
-    reply(wait->take, wait->user, (struct hm_bytes){0});
+    reply(wait->deliver, wait->user, (struct hm_bytes){0});
     hm_free(wait);
 }
 
@@ -187,7 +187,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         start_server();
     }
     hm_random_init(&random_bytes, data[1]); /* no request runs */
-    asked = 0;
+    requested = 0;
     /* libmicrohttpd may not see at once that the client of half a request has left. */
     struct hm_buf said = talk(data + 2, size - 2, (size_t)data[0] * 16 + 1, LINGER_MS);
     hm_buf_fini(&said);

@@ -17,8 +17,8 @@ static inline const struct hm_http_route *const *all_routes(void)
     if (routes[0]) {
         return routes;
     }
-    for (size_t i = 0; hm_http_routes_own[i]; i++) {
-        routes[count++] = hm_http_routes_own[i];
+    for (size_t i = 0; hm_http_routes_builtin[i]; i++) {
+        routes[count++] = hm_http_routes_builtin[i];
     }
     for (size_t i = 0; fuzzed_extension && fuzzed_extension->tables[i]; i++) {
         for (const struct hm_http_route *route = fuzzed_extension->tables[i]; route->method;

@@ -68,7 +68,7 @@ static void make_events(uint64_t from, struct hm_buf *out)
 /* Replies to queries for members and events, and with HM_NOT_FOUND to all others. */
 static void answer(struct hm_module_ctx *ctx, void *argument)
 {
-    struct hm_http_question *question = argument;
+    struct hm_http_node_request *question = argument;
     struct hm_arena arena = {0};
     struct hm_buf body = {0};
     struct hm_message message;
@@ -80,9 +80,9 @@ static void answer(struct hm_module_ctx *ctx, void *argument)
     } else if (message.kind == HM_MSG_events_query) {
         make_events(message.events_query.from, &body);
     }
-    question->take(question->user, &(struct hm_reply){.status = body.size ? HM_OK : HM_NOT_FOUND,
-                                                      .body = hm_buf_view(&body)});
-    hm_http_question_free(question);
+    question->deliver(question->user, &(struct hm_reply){.status = body.size ? HM_OK : HM_NOT_FOUND,
+                                                         .body = hm_buf_view(&body)});
+    hm_http_node_request_free(question);
     hm_buf_fini(&body);
     hm_arena_fini(&arena);
 }

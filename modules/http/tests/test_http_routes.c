@@ -268,8 +268,8 @@ TEST(test_wrong_parameters)
 
 TEST(test_table)
 {
-    for (size_t i = 0; hm_http_routes_own[i]; i++) {
-        const struct hm_http_route *route = hm_http_routes_own[i];
+    for (size_t i = 0; hm_http_routes_builtin[i]; i++) {
+        const struct hm_http_route *route = hm_http_routes_builtin[i];
         assert_non_null(route->handle);
         assert_true(route->help && route->example && route->answer);
         assert_true(!route->shared || strcmp(route->method, "GET") == 0);
@@ -291,7 +291,7 @@ TEST(test_table)
             assert_true(found);
         }
     }
-    json_t *json = hm_http_openapi(hm_http_routes_own);
+    json_t *json = hm_http_openapi(hm_http_routes_builtin);
     assert_true(json_is_object(json_object_get(json, "paths")));
     json_decref(json);
 }

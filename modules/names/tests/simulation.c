@@ -24,11 +24,11 @@ struct registrar {
     struct cluster *cluster;
     size_t number;
     struct hm_id session;
-    uint64_t seq;      /* of the request on its way */
-    uint64_t attempt;  /* counts questions of all requests */
-    uint64_t asked_at; /* step at which the request was made */
-    int verb;          /* of it */
-    size_t name;       /* that it is about */
+    uint64_t seq;          /* of the request on its way */
+    uint64_t attempt;      /* counts questions of all requests */
+    uint64_t requested_at; /* step at which the request was made */
+    int verb;              /* of it */
+    size_t name;           /* that it is about */
     bool busy;
     bool stopped;
     uint64_t answered;
@@ -116,7 +116,7 @@ static void begin(struct registrar *registrar)
     registrar->seq++;
     registrar->name = sim_between(world, 0, REGISTRAR_NAMES - 1);
     registrar->verb = (int)sim_between(world, REGISTER, CHECK);
-    registrar->asked_at = ++clients.step;
+    registrar->requested_at = ++clients.step;
     if (registrar->verb == RELEASE) {
         registrar->holds[registrar->name].certain = false;
     }
@@ -193,7 +193,7 @@ static bool take(struct registrar *registrar, const struct hm_answer *answer)
         if (registrar->verb == REGISTER) {
             registered(registrar);
         } else if (registrar->verb == CHECK) {
-            check_told(registrar, owner, registrar->asked_at);
+            check_told(registrar, owner, registrar->requested_at);
         }
         break;
     case HM_NAME_TAKEN:
@@ -207,7 +207,7 @@ static bool take(struct registrar *registrar, const struct hm_answer *answer)
     case HM_NOT_FOUND:
         /* Also said where no node with the role is known (yet). */
         if (registrar->verb == CHECK && begins_with(answer->reason, "nobody has registered")) {
-            check_told(registrar, (struct hm_bytes){0}, registrar->asked_at);
+            check_told(registrar, (struct hm_bytes){0}, registrar->requested_at);
         }
         known = registrar->verb != REGISTER;
         break;

@@ -63,7 +63,7 @@ bool hm_dns_response_next(const struct hm_dns_response *reply,
     *record = (struct hm_dns_response_record){
         .number = record->number + 1,
         .is_answer = is_answer,
-        .has_asked_name = strcasecmp(ns_rr_name(request), ns_rr_name(found)) == 0,
+        .has_queried_name = strcasecmp(ns_rr_name(request), ns_rr_name(found)) == 0,
         .type = (uint16_t)ns_rr_type(found),
         .data = {ns_rr_rdata(found), ns_rr_rdlen(found)}};
     return true;
@@ -73,8 +73,8 @@ bool hm_dns_response_next(const struct hm_dns_response *reply,
 
 /* Sends the query and waits for the reply. An ICMP refusal is reported as a socket error, and ends
  * the wait. */
-static enum hm_status exchange(int fd, struct hm_bytes question, uint32_t timeout_ms,
-                               struct hm_dns_response *out)
+static enum hm_status exchange_query(int fd, struct hm_bytes question, uint32_t timeout_ms,
+                                     struct hm_dns_response *out)
 {
     hm_ms end = hm_now_ms() + timeout_ms;
     for (hm_ms now = hm_now_ms(), again = now; now < end; now = hm_now_ms()) {
@@ -108,7 +108,8 @@ enum hm_status hm_dns_probe_query(const struct hm_addr *server, const char *name
     enum hm_status status = HM_BAD_ARGUMENT;
     if (hm_dns_probe_write_query(id, name, type, &question)) {
         HM_AUTO_CLOSE int fd = hm_socket_connect(server, SOCK_DGRAM);
-        status = fd >= 0 ? exchange(fd, hm_buf_view(&question), timeout_ms, out) : HM_UNREACHABLE;
+        status =
+            fd >= 0 ? exchange_query(fd, hm_buf_view(&question), timeout_ms, out) : HM_UNREACHABLE;
     }
     return status;
 }

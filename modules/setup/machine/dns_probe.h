@@ -25,9 +25,9 @@ struct hm_dns_response {
 
 /* A record of the answer or authority section. */
 struct hm_dns_response_record {
-    unsigned number;     /* of the record, from 1 */
-    bool is_answer;      /* false: in the authority section */
-    bool has_asked_name; /* the owner is the queried name */
+    unsigned number;       /* of the record, from 1 */
+    bool is_answer;        /* false: in the authority section */
+    bool has_queried_name; /* the owner is the queried name */
     uint16_t type;
     struct hm_bytes data; /* points into the reply */
 };

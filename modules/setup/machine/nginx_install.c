@@ -23,7 +23,7 @@ static void find_argument(const char *printed, const char *name, char out[HM_PRO
 }
 
 /* Makes a relative path absolute, starting at the prefix. */
-static void complete(const char *prefix, char path[HM_PROGRAM_PATH_BYTES])
+static void make_absolute(const char *prefix, char path[HM_PROGRAM_PATH_BYTES])
 {
     char whole[2 * HM_PROGRAM_PATH_BYTES];
     if (path[0] != '/') {
@@ -46,8 +46,8 @@ bool hm_nginx_parse(const char *printed, struct hm_nginx_install *out)
     find_argument(printed, "--prefix=", out->prefix);
     find_argument(printed, "--conf-path=", out->conf);
     find_argument(printed, "--modules-path=", out->modules);
-    complete(out->prefix, out->conf);
-    complete(out->prefix, out->modules);
+    make_absolute(out->prefix, out->conf);
+    make_absolute(out->prefix, out->modules);
     return true;
 }
 

@@ -112,14 +112,15 @@ static void take_step(struct hm_store_replica *replica, uint8_t kind, struct hm_
     if (make(kind, bytes, &arena, &message)) {
         switch (message.kind) {
         case HM_KIND_store_push:
-            (void)!hm_store_replica_take_push(replica, NOW_MS, &message.store_push);
+            (void)!hm_store_replica_apply_push(replica, NOW_MS, &message.store_push);
             break;
         case HM_KIND_store_pull:
             (void)!hm_store_replica_answer(replica, NOW_MS, &message.store_pull, &out);
             break;
         case HM_KIND_store_pulled:
             hm_store_replica_build_pull(replica, NOW_MS, &out);
-            (void)hm_store_replica_take(replica, replica->list, NOW_MS, &message.store_pulled);
+            (void)hm_store_replica_apply_pull(replica, replica->list, NOW_MS,
+                                              &message.store_pulled);
             break;
         case HM_KIND_store_write:
             (void)!hm_list_order_set(&replica->file, &message.store_write, NOW_MS, &arena, &why);

@@ -307,7 +307,7 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
     if (message.kind == HM_KIND_store_push) {
         bool is_new = hm_vector_known(&node->replica.has, message.store_push.writer) <
                       message.store_push.time;
-        status = hm_store_replica_take_push(&node->replica, now_ms, &message.store_push);
+        status = hm_store_replica_apply_push(&node->replica, now_ms, &message.store_push);
         node->asks |= status == HM_CONFLICT;
         trace(world, "%zu gets a push of %zu: %s", number_of(world, node), from,
               hm_status_name(status));
@@ -334,8 +334,8 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
         }
         bool refused = !node->replica.must_copy &&
                        hm_vector_needs_copy(&node->replica.has, &message.store_pulled.has);
-        node->asks = hm_store_replica_take(&node->replica, node->replica.list, now_ms,
-                                           &message.store_pulled);
+        node->asks = hm_store_replica_apply_pull(&node->replica, node->replica.list, now_ms,
+                                                 &message.store_pulled);
         trace(world, "%zu %s %u rows of %zu%s", number_of(world, node),
               refused ? "refuses" : "takes", message.store_pulled.rows_count, from,
               node->asks ? ", and asks for more" : "");

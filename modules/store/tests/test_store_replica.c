@@ -77,7 +77,7 @@ static void take_pushes(struct pair *pair, size_t from)
     struct hm_reader in = hm_reader_of(hm_buf_view(&pair->pushes[from]));
     while (in.at < in.end) {
         assert_int_equal(hm_store_decode_next(&in, &arena, &message), HM_OK);
-        assert_int_equal(hm_store_replica_take_push(replica, pair->now_ms, &message.store_push),
+        assert_int_equal(hm_store_replica_apply_push(replica, pair->now_ms, &message.store_push),
                          HM_OK);
     }
     hm_store_replica_push(replica, &pair->pushes[1 - from]);
@@ -143,7 +143,7 @@ static bool pull(struct pair *pair, void (*meanwhile)(struct hm_store_replica *)
         meanwhile(&pair->replicas[1]);
     }
     bool more =
-        hm_store_replica_take(&pair->replicas[1], list, pair->now_ms, &message.store_pulled);
+        hm_store_replica_apply_pull(&pair->replicas[1], list, pair->now_ms, &message.store_pulled);
     hm_buf_fini(&question);
     hm_buf_fini(&answer);
     hm_arena_fini(&arena);
@@ -203,7 +203,7 @@ TEST(test_forged_changes_are_bounded)
         pulled.has.writers[i].writer = writer + (i << 8);
     }
     hm_store_replica_build_pull(replica, pair.now_ms, &pair.pushes[0]);
-    assert_false(hm_store_replica_take(replica, 1, pair.now_ms, &pulled));
+    assert_false(hm_store_replica_apply_pull(replica, 1, pair.now_ms, &pulled));
     assert_int_equal(replica->has.writers_count, 1);
 
     struct hm_store_row row = {.key = hm_bytes_of_text("row"), .cells_count = 33000};
@@ -224,7 +224,7 @@ TEST(test_forged_changes_are_bounded)
                                                   .time = push.time,
                                                   .writer = writer};
         }
-        assert_int_equal(hm_store_replica_take_push(replica, pair.now_ms, &push), HM_OK);
+        assert_int_equal(hm_store_replica_apply_push(replica, pair.now_ms, &push), HM_OK);
         assert_int_equal(hm_store_replica_commit(replica, pair.now_ms), HM_OK);
     }
     end_pair(&pair);
@@ -292,7 +292,7 @@ TEST(test_a_long_change_is_asked_for)
     assert_int_equal(
         hm_store_decode(hm_buf_view(&pair.pushes[0]), HM_KIND_store_push, &arena, &message), HM_OK);
     assert_int_equal(
-        hm_store_replica_take_push(&pair.replicas[1], pair.now_ms, &message.store_push),
+        hm_store_replica_apply_push(&pair.replicas[1], pair.now_ms, &message.store_push),
         HM_CONFLICT);
     assert_false(pull(&pair, NULL));
     assert_int_equal(hm_store_replica_commit(&pair.replicas[1], pair.now_ms), HM_OK);
@@ -526,10 +526,10 @@ TEST(test_a_clock_that_was_ahead)
     struct hm_store_replica *replica = &pair.replicas[1];
     pair.now_ms = START_MS + 600000;
     patch(&pair, 1, "{\"a\":1}");
-    replica->others[0].told = replica->last;
+    replica->others[0].reported = replica->last;
     hm_store_replica_refused(replica, START_MS);
     assert_false(replica->must_copy);
-    replica->others[0].told = 0;
+    replica->others[0].reported = 0;
     hm_store_replica_refused(replica, START_MS);
     assert_true(replica->must_copy);
     pair.now_ms = START_MS + 1000;

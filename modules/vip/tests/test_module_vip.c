@@ -566,14 +566,14 @@ static void ask_about(struct machine *machine, uint32_t number, const char *serv
 {
     HM_LOCAL(hm_buf, body);
     struct hm_label role = {hm_name_of(role_of_asker)};
-    struct hm_member asker = {
+    struct hm_member requester = {
         .id = {{1}}, .name = hm_name_of("w9"), .roles = &role, .roles_count = 1};
     hm_vip_change_encode(
         &(struct hm_vip_change){.address = hm_name_of(VIP), .service = hm_name_of(service)}, &body);
     world.current = machine;
-    hm_members_put(&machine->ctx.view.members, &asker);
+    hm_members_put(&machine->ctx.view.members, &requester);
     hm_buf_clear(&machine->ctx.answer);
-    hm_vip_module.role_request(&machine->ctx, &(struct hm_role_request){.from = asker.id,
+    hm_vip_module.role_request(&machine->ctx, &(struct hm_role_request){.from = requester.id,
                                                                         .role = "vip",
                                                                         .number = number,
                                                                         .body = hm_buf_view(&body),
@@ -609,21 +609,21 @@ TEST(test_a_vip_for_sites_is_added_again)
 TEST(test_requests_during_a_takeover)
 {
     for (unsigned i = 0; i < 8; i++) {
-        struct machine *asked = &world.machines[4];
+        struct machine *requested = &world.machines[4];
         set_up();
-        ask(asked, i % 2 ? HM_VIP_TAKE : HM_VIP_REMOVE, "vip");
-        asked->is_late = i / 2 % 2;
+        ask(requested, i % 2 ? HM_VIP_ACQUIRE : HM_VIP_REMOVE, "vip");
+        requested->is_late = i / 2 % 2;
         run_for(i / 4 * 10);
         give_to("w1");
         run_for(50);
-        if (asked->is_late) {
-            asked->is_late = false;
-            put_record(asked, HM_VIP_SCOPE, VIP, hm_buf_view(&world.value));
+        if (requested->is_late) {
+            requested->is_late = false;
+            put_record(requested, HM_VIP_SCOPE, VIP, hm_buf_view(&world.value));
         }
         run_for(1000);
-        assert_string_equal(fixture_text(&asked->ctx.answer),
+        assert_string_equal(fixture_text(&requested->ctx.answer),
                             i % 2 ? "OK: " VIP " is on w4 ()" : "OK: removed VIP " VIP);
-        assert_int_equal(has_vip(asked), i % 2);
+        assert_int_equal(has_vip(requested), i % 2);
         assert_int_equal(holders(), i % 2);
         tear_down();
     }
@@ -652,7 +652,7 @@ TEST(test_a_node_can_assign_a_vip_only_to_itself)
 TEST(test_a_plain_host_gives_it_to_nobody)
 {
     set_up();
-    ask(&world.machines[4], HM_VIP_TAKE, "host");
+    ask(&world.machines[4], HM_VIP_ACQUIRE, "host");
     run_for(1000);
     assert_string_equal(fixture_text(&world.machines[4].ctx.answer),
                         "DENIED: only nodes with the vip role can send this request");
@@ -666,22 +666,22 @@ TEST(test_an_answer_waits_for_the_record)
 {
     for (unsigned comes = 0; comes < 2; comes++) {
         set_up();
-        struct machine *asked = world.current = &world.machines[1];
-        struct hm_vips *vips = hm_module_state(&asked->ctx);
+        struct machine *requested = world.current = &world.machines[1];
+        struct hm_vips *vips = hm_module_state(&requested->ctx);
         vips->forwarded.token = 1;
-        hm_buf_clear(&asked->ctx.answer);
-        asked->is_late = true;
+        hm_buf_clear(&requested->ctx.answer);
+        requested->is_late = true;
         give_to("w2");
-        hm_vip_on_reply(&asked->ctx, 1,
+        hm_vip_on_reply(&requested->ctx, 1,
                         &(struct hm_reply){HM_OK, hm_bytes_of_text("on w2"), world.index});
         run_for(500);
-        assert_string_equal(fixture_text(&asked->ctx.answer), "");
+        assert_string_equal(fixture_text(&requested->ctx.answer), "");
         if (comes) {
-            asked->is_late = false;
+            requested->is_late = false;
             give_to("w2");
         }
         run_for(comes ? 10 : 500);
-        assert_string_equal(fixture_text(&asked->ctx.answer), "OK: on w2");
+        assert_string_equal(fixture_text(&requested->ctx.answer), "OK: on w2");
         tear_down();
     }
 }

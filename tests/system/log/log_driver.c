@@ -162,19 +162,19 @@ struct program {
 };
 
 /* A command that waits for its outcome. */
-struct asked {
+struct requested {
     struct program *program;
     uint64_t number;
     char key[256]; /* of a get */
 };
 
-static struct asked *ask(struct program *program, const char *key)
+static struct requested *ask(struct program *program, const char *key)
 {
-    struct asked *asked = calloc(1, sizeof *asked);
-    asked->program = program;
-    asked->number = program->commands;
-    snprintf(asked->key, sizeof asked->key, "%s", key);
-    return asked;
+    struct requested *requested = calloc(1, sizeof *requested);
+    requested->program = program;
+    requested->number = program->commands;
+    snprintf(requested->key, sizeof requested->key, "%s", key);
+    return requested;
 }
 
 static void say_value(struct program *program, uint64_t number, const char *key)
@@ -190,33 +190,33 @@ static void say_refused(uint64_t number, enum hm_status status, const char *reas
 
 static void on_done(void *context, const struct hivemind_outcome *outcome)
 {
-    struct asked *asked = context;
+    struct requested *requested = context;
     if (outcome->status == HM_OK) {
-        printf("%" PRIu64 " ok %" PRIu64 "\n", asked->number, outcome->index);
+        printf("%" PRIu64 " ok %" PRIu64 "\n", requested->number, outcome->index);
     } else {
-        say_refused(asked->number, outcome->status, outcome->reason);
+        say_refused(requested->number, outcome->status, outcome->reason);
     }
-    free(asked);
+    free(requested);
 }
 
 /* Now the own store has all that was committed when the command came. */
 static void on_barrier(void *context, const struct hivemind_outcome *outcome)
 {
-    struct asked *asked = context;
+    struct requested *requested = context;
     if (outcome->status == HM_OK) {
-        say_value(asked->program, asked->number, asked->key);
+        say_value(requested->program, requested->number, requested->key);
     } else {
-        say_refused(asked->number, outcome->status, outcome->reason);
+        say_refused(requested->number, outcome->status, outcome->reason);
     }
-    free(asked);
+    free(requested);
 }
 
 /* A call that was not taken says so at once. */
-static void taken(struct program *program, struct asked *asked, enum hm_status status)
+static void taken(struct program *program, struct requested *requested, enum hm_status status)
 {
     if (status != HM_OK) {
-        say_refused(asked->number, status, hivemind_error(program->server));
-        free(asked);
+        say_refused(requested->number, status, hivemind_error(program->server));
+        free(requested);
     }
 }
 
@@ -224,14 +224,14 @@ static void set(struct program *program, const char *key, const char *value, con
 {
     char entry[LINE_MAX + 3];
     size_t size = (size_t)snprintf(entry, sizeof entry, "%s%c%s%c%s", key, 0, value, 0, old) + 1;
-    struct asked *asked = ask(program, key);
-    taken(program, asked, hivemind_submit(program->log, entry, size, on_done, asked));
+    struct requested *requested = ask(program, key);
+    taken(program, requested, hivemind_submit(program->log, entry, size, on_done, requested));
 }
 
 static void get(struct program *program, const char *key)
 {
-    struct asked *asked = ask(program, key);
-    taken(program, asked, hivemind_barrier(program->log, on_barrier, asked));
+    struct requested *requested = ask(program, key);
+    taken(program, requested, hivemind_barrier(program->log, on_barrier, requested));
 }
 
 static void say_entry(const struct hivemind_entry *entry)
@@ -316,17 +316,17 @@ static void save(struct program *program, const char *path)
 
 static void change(struct program *program, const char *what, const char *name)
 {
-    struct asked *asked = ask(program, name);
+    struct requested *requested = ask(program, name);
     struct hivemind_id id = hivemind_id_of(name);
     enum hm_status status;
     if (strcmp(what, "join") == 0) {
-        status = hivemind_add(program->log, &program->self, on_done, asked);
+        status = hivemind_add(program->log, &program->self, on_done, requested);
     } else if (strcmp(what, "remove") == 0) {
-        status = hivemind_remove(program->log, id, on_done, asked);
+        status = hivemind_remove(program->log, id, on_done, requested);
     } else {
-        status = hivemind_transfer(program->log, id, on_done, asked);
+        status = hivemind_transfer(program->log, id, on_done, requested);
     }
-    taken(program, asked, status);
+    taken(program, requested, status);
 }
 
 static void command(struct program *program, char *line)

@@ -151,8 +151,8 @@ int main(int argc, char **argv)
     struct hm_daemon_config config = {
         .node = &node, .key = &key, .events = {NULL, on_log, on_ready, on_stopped, NULL}};
     uv_loop_init(&loop);
-    if (hm_keyfile_read(argv[1], &key, &error) != HM_OK ||
-        hm_keyfile_read_root(argv[2], &root, &error) != HM_OK ||
+    if (hm_key_file_read(argv[1], &key, &error) != HM_OK ||
+        hm_key_file_read_root(argv[2], &root, &error) != HM_OK ||
         hm_sockets_open(&addr, &config.sockets, &error) != HM_OK ||
         hm_daemon_open(&loop, &config, &daemon, &error) != HM_OK) {
         fprintf(stderr, "one_node: %.*s\n", (int)error.size, (const char *)error.data);

@@ -77,7 +77,7 @@ static const struct hm_conf_schema example_store = EXAMPLE_SCHEMA(example_store_
 /* Everything is loaded but `store`. */
 static inline const struct hm_conf_schema *example_schema(struct hm_arena *arena)
 {
-    static const struct hm_conf_part parts[] = {
+    static const struct hm_conf_extension parts[] = {
         {.section = "control", .schema = &example_control, .module = "control", .loaded = true},
         {.schema = &hm_host_schema, .module = "host", .loaded = true},
         {.section = "dns", .schema = &example_dns, .module = "dns", .loaded = true},

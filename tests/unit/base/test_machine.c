@@ -269,13 +269,13 @@ static void reads_records(struct hm_bytes question)
         assert_true(hm_dns_response_read((struct hm_bytes){reply.data, size}, question, &read));
         assert_int_equal(hm_dns_response_next(&read, &record), size == reply.size);
         if (record.number) {
-            assert_true(record.is_answer && record.has_asked_name);
+            assert_true(record.is_answer && record.has_queried_name);
             assert_int_equal(record.type, HM_DNS_TYPE_DS);
             assert_true(hm_bytes_equal(record.data, TEXT("ab")));
             assert_true(hm_dns_response_next(&read, &record));
         }
         if (record.number == 2) {
-            assert_true(!record.is_answer && !record.has_asked_name);
+            assert_true(!record.is_answer && !record.has_queried_name);
             assert_false(hm_dns_response_next(&read, &record));
         }
     }

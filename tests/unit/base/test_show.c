@@ -221,12 +221,12 @@ TEST(parameters_have_fields)
 #define HM_OPERATION(operation, asks, answers, ...) \
     question = asks;                                \
     __VA_ARGS__
-#define HM_WORD(name, ...)                                   \
+#define HM_ARGUMENT(name, ...)                               \
     if (!hm_request_builder_set(&question, #name, &value)) { \
         fail_msg("no field of the message takes %s", #name); \
     }
-#define HM_OPTION HM_WORD
-#define HM_QUERY  HM_WORD
+#define HM_OPTION HM_ARGUMENT
+#define HM_QUERY  HM_ARGUMENT
 #define HM_COMMAND(...)
 #define HM_ROUTE(...)
 #include "core/show/operations.def"

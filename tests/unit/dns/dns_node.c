@@ -103,7 +103,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
 
 bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
-    bool may = !ctx->asker || strcmp(ctx->asker, question->role) == 0;
+    bool may = !ctx->requester || strcmp(ctx->requester, question->role) == 0;
     if (!may) {
         hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_DENIED});
     }
@@ -138,17 +138,17 @@ void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const ch
     va_start(arguments, format);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    hm_buf_printf(&ctx->facts, "%s=%s\n", key, text);
+    hm_buf_printf(&ctx->details, "%s=%s\n", key, text);
 }
 
 void hm_module_metric(struct hm_module_ctx *ctx, const struct hm_metric *metric,
                       const struct hm_metric_label *labels, size_t label_count, uint64_t value)
 {
-    hm_buf_append_text(&ctx->facts, metric->name);
+    hm_buf_append_text(&ctx->details, metric->name);
     for (size_t i = 0; i < label_count; i++) {
-        hm_buf_printf(&ctx->facts, " %s", labels[i].value);
+        hm_buf_printf(&ctx->details, " %s", labels[i].value);
     }
-    hm_buf_printf(&ctx->facts, "=%llu\n", (unsigned long long)value);
+    hm_buf_printf(&ctx->details, "=%llu\n", (unsigned long long)value);
 }
 
 const struct hm_records *hm_module_records(const struct hm_module_ctx *ctx)
@@ -188,8 +188,8 @@ const struct hm_module_member *hm_module_next_member(const struct hm_module_ctx 
 enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
                                  uint64_t *number)
 {
-    hm_buf_clear(&ctx->asked);
-    hm_buf_append(&ctx->asked, ask->body.data, ask->body.size);
+    hm_buf_clear(&ctx->requested);
+    hm_buf_append(&ctx->requested, ask->body.data, ask->body.size);
     ctx->asked_node = ask->node;
     *number = ++ctx->asks;
     return HM_OK;
@@ -264,13 +264,13 @@ bool hm_module_find_host(const struct hm_module_ctx *ctx, const struct hm_name *
 bool hm_module_committed_host(const struct hm_module_ctx *ctx, struct hm_bytes key,
                               hm_module_host_visitor *see, void *context)
 {
-    return hm_module_hosts_see_committed(&ctx->view, key, see, context);
+    return hm_module_hosts_visit_committed(&ctx->view, key, see, context);
 }
 
 void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
                                void *context)
 {
-    hm_module_hosts_see_all_committed(&ctx->view, see, context);
+    hm_module_hosts_visit_all_committed(&ctx->view, see, context);
 }
 
 const struct hm_name *hm_module_next_host(const struct hm_module_ctx *ctx, size_t *cursor)
@@ -426,13 +426,13 @@ void stop(struct running *running)
     }
     hm_free(running->ctx.state);
     hm_view_fini(&running->ctx.view);
-    hm_buf_fini(&running->ctx.facts);
+    hm_buf_fini(&running->ctx.details);
     hm_buf_fini(&running->ctx.logs);
     hm_buf_fini(&running->ctx.write);
     hm_buf_fini(&running->ctx.answer);
     hm_buf_fini(&running->ctx.body);
     hm_buf_fini(&running->ctx.kept);
-    hm_buf_fini(&running->ctx.asked);
+    hm_buf_fini(&running->ctx.requested);
     end_section(running);
 }
 
@@ -628,12 +628,12 @@ void commit(struct running *running)
 void expect_fact(struct running *running, const char *fact)
 {
     settle(running);
-    hm_buf_clear(&running->ctx.facts);
+    hm_buf_clear(&running->ctx.details);
     hm_module.status(&running->ctx);
     hm_module.metrics(&running->ctx);
-    hm_put_u8(&running->ctx.facts, 0);
-    if (!strstr((const char *)running->ctx.facts.data, fact)) {
-        fail_msg("no %s in\n%s", fact, (const char *)running->ctx.facts.data);
+    hm_put_u8(&running->ctx.details, 0);
+    if (!strstr((const char *)running->ctx.details.data, fact)) {
+        fail_msg("no %s in\n%s", fact, (const char *)running->ctx.details.data);
     }
 }
 

@@ -29,21 +29,21 @@ struct hm_module_ctx {
     struct hm_id id;
     hm_ms now;
     hm_ms wake;
-    struct hm_buf facts;
+    struct hm_buf details;
     struct hm_buf logs;
-    struct hm_buf write;  /* what is to be written */
-    hm_ms deadline;       /* of that */
-    struct hm_buf answer; /* the last one */
-    struct hm_buf body;   /* of that */
-    struct hm_buf kept;   /* the file that was kept last */
-    struct hm_buf asked;  /* what another node was asked last */
+    struct hm_buf write;     /* what is to be written */
+    hm_ms deadline;          /* of that */
+    struct hm_buf answer;    /* the last one */
+    struct hm_buf body;      /* of that */
+    struct hm_buf kept;      /* the file that was kept last */
+    struct hm_buf requested; /* what another node was asked last */
     struct hm_id asked_node;
     uint64_t asks;
     uint64_t writes;
-    uint64_t index;       /* of the last event */
-    const char *asker;    /* role of the node that asks; NULL: a command */
-    bool is_simulated;    /* there are no threads */
-    pthread_mutex_t lock; /* protects the posts; all zero is a valid one */
+    uint64_t index;        /* of the last event */
+    const char *requester; /* role of the node that asks; NULL: a command */
+    bool is_simulated;     /* there are no threads */
+    pthread_mutex_t lock;  /* protects the posts; all zero is a valid one */
     pthread_cond_t posted;
     struct post posts[64];
     size_t post_count;

@@ -46,13 +46,13 @@ static const struct hm_dns_subsystem needing = {.needs_image = needs_all,
 
 /* Without zone_settings_sync.c, which would commit what this node's file says. */
 const struct hm_dns_subsystem *const hm_dns_subsystems[] = {
-    &hm_dns_part_follow_catalog,
-    &hm_dns_part_committed_zones,
-    &hm_dns_part_replies,
-    &hm_dns_part_serials,
-    &hm_dns_part_listen_addresses,
-    &hm_dns_part_signing_keys,
-    &hm_dns_part_zone_requests,
+    &hm_dns_subsystem_catalog_sync,
+    &hm_dns_subsystem_committed_zones,
+    &hm_dns_subsystem_replies,
+    &hm_dns_subsystem_serials,
+    &hm_dns_subsystem_listen_addresses,
+    &hm_dns_subsystem_signing_keys,
+    &hm_dns_subsystem_zone_requests,
     &needing,
     NULL,
 };
@@ -138,10 +138,10 @@ static void choose_place(struct hm_random *random, struct event *event)
     char name[8];
     unsigned host = (unsigned)hm_random_below(random, HOSTS);
     struct hm_id id = id_of(host);
-    struct hm_message message = {.kind = HM_MSG_host_place};
+    struct hm_message message = {.kind = HM_MSG_host_address};
     /* One that failed may be kept beside its successor. */
     snprintf(name, sizeof name, "h%u", hm_random_chance(random, 200) ? 0 : host);
-    message.host_place = (struct hm_host_place){
+    message.host_address = (struct hm_host_address){
         .name = hm_name_of(name),
         .addr = {4, {10, 0, 3, (uint8_t)hm_random_below(random, 4)}, 9610},
         .braked = hm_random_chance(random, 200),
@@ -166,22 +166,22 @@ static void choose_own(struct hm_random *random, struct event *event)
         {HM_DNS_A, {(const uint8_t *)"\x0a\x01\x00\x02", 4}},
     };
     char key[64];
-    struct hm_dns_own own = {0};
+    struct hm_dns_static own = {0};
     struct hm_arena arena = {0};
     snprintf(key, sizeof key, ZONE " %s%s", names[hm_random_below(random, 8)],
-             hm_random_chance(random, 200) ? HM_DNS_OWN_FILE : "");
+             hm_random_chance(random, 200) ? HM_DNS_STATIC_FILE : "");
     struct hm_buf *value =
         add_change(event, HM_DNS_SCOPE_RECORDS, key, !hm_random_chance(random, 300));
     for (int i = 0; i < 2; i++) {
         size_t which = hm_random_below(random, 5);
         if (own.count == 0 ||
             (own.sets[0].type != HM_DNS_CNAME && records[which].type != HM_DNS_CNAME)) {
-            assert_true(hm_dns_own_add(&own, &arena, records[which].type,
-                                       (uint32_t)hm_random_between(random, 5, 6),
-                                       records[which].rdata));
+            assert_true(hm_dns_static_add(&own, &arena, records[which].type,
+                                          (uint32_t)hm_random_between(random, 5, 6),
+                                          records[which].rdata));
         }
     }
-    hm_dns_own_write(&own, value);
+    hm_dns_static_write(&own, value);
     hm_arena_fini(&arena);
 }
 
@@ -543,23 +543,24 @@ TEST(test_serials)
     assert_true(serial > 1700000000);
     hm_dns_image_release(image);
     /* One for which secondaries would not come is refused. */
-    hm_dns_serial_ask_write(&(struct hm_dns_serial_ask){hm_bytes_of_text(ZONE), serial, 0}, &ask);
-    ask_role(&running, HM_DNS_ASK_SERIAL, &ask);
+    hm_dns_serial_request_write(&(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial, 0},
+                                &ask);
+    ask_role(&running, HM_DNS_REQUEST_SERIAL, &ask);
     hm_put_u8(&running.ctx.answer, 0);
     assert_non_null(strstr((const char *)running.ctx.answer.data, "(RFC 1982)"));
     /* Without a quorum nobody knows whether it is committed. */
-    hm_dns_serial_ask_write(&(struct hm_dns_serial_ask){hm_bytes_of_text(ZONE), serial + 10, 0},
-                            &ask);
-    ask_role(&running, HM_DNS_ASK_SERIAL, &ask);
+    hm_dns_serial_request_write(
+        &(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial + 10, 0}, &ask);
+    ask_role(&running, HM_DNS_REQUEST_SERIAL, &ask);
     hm_module.written(&running.ctx, running.ctx.writes, &(struct hm_reply){.status = HM_NO_QUORUM});
     hm_put_u8(&running.ctx.answer, 0);
     assert_non_null(strstr((const char *)running.ctx.answer.data, "cannot confirm"));
     /* A later one is the zone's from then on, also across the end of the numbers. */
     for (int i = 0; i < 3; i++) {
         serial += INT32_MAX;
-        hm_dns_serial_ask_write(&(struct hm_dns_serial_ask){hm_bytes_of_text(ZONE), serial, 0},
-                                &ask);
-        ask_role(&running, HM_DNS_ASK_SERIAL, &ask);
+        hm_dns_serial_request_write(
+            &(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial, 0}, &ask);
+        ask_role(&running, HM_DNS_REQUEST_SERIAL, &ask);
         unsigned changes = zone_changes;
         commit(&running);
         pass_time(&running);
@@ -590,10 +591,10 @@ static void put_names(struct running *running, unsigned count, uint64_t index)
     struct hm_name scope = hm_name_of(HM_DNS_SCOPE_RECORDS);
     struct hm_arena arena = {0};
     struct hm_buf value = {0};
-    struct hm_dns_own own = {0};
-    assert_true(hm_dns_own_add(&own, &arena, HM_DNS_TXT, 5,
-                               (struct hm_bytes){(const uint8_t *)"\x01x", 2}));
-    hm_dns_own_write(&own, &value);
+    struct hm_dns_static own = {0};
+    assert_true(hm_dns_static_add(&own, &arena, HM_DNS_TXT, 5,
+                                  (struct hm_bytes){(const uint8_t *)"\x01x", 2}));
+    hm_dns_static_write(&own, &value);
     for (unsigned i = 0; i < count; i++) {
         char key[64];
         snprintf(key, sizeof key, ZONE " n%u", i);

@@ -80,7 +80,7 @@ static void ignore_record(void *context, const struct hm_dns_file_record *record
 static bool is_valid_transfer(struct message *message)
 {
     HM_LOCAL(hm_conf_errors, errors);
-    struct hm_dns_axfr axfr = {.zone = {3, "\1a"}, .server = "primary", .take = ignore_record};
+    struct hm_dns_axfr axfr = {.zone = {3, "\1a"}, .server = "primary", .deliver = ignore_record};
     uint8_t *header = message->wire.data;
     header[2] = 0x84; /* an authoritative response */
     hm_dns_put16(header + 6, message->record_count);

@@ -347,7 +347,7 @@ TEST(test_look_up)
     struct hm_dns_image *empty = hm_dns_image_new(&all[0], soa_of(soa, 1), 60);
     struct hm_dns_image *image = hm_dns_image_change(empty, soa_of(soa, 2), 60, changes, 9);
     for (size_t i = 0; i < sizeof questions / sizeof *questions; i++) {
-        struct hm_dns_image_found found;
+        struct hm_dns_image_match found;
         struct hm_dns_name name = name_of(questions[i].name);
         struct hm_dns_name encloser = name_of(questions[i].encloser);
         hm_dns_image_look_up(image, hm_dns_name_bytes(&name), &found);
@@ -362,7 +362,7 @@ TEST(test_look_up)
             assert_true(hm_bytes_equal(found.cut->name, hm_dns_name_bytes(&cut)));
         }
     }
-    struct hm_dns_image_found none;
+    struct hm_dns_image_match none;
     hm_dns_image_look_up(empty, changes[1].name, &none);
     assert_true(!none.at && !none.cut && hm_bytes_equal(none.encloser, changes[0].name));
     hm_dns_image_release(image);

@@ -36,10 +36,10 @@ static void start_node(struct running *running)
 static void ask_key(struct running *running, enum hm_dns_key_action action, const char *name)
 {
     struct hm_buf body = {0};
-    struct hm_dns_key_ask ask = {.action = action, .name = hm_bytes_of_text(name)};
+    struct hm_dns_key_request ask = {.action = action, .name = hm_bytes_of_text(name)};
     ask.secret = hm_bytes_of_text(action == HM_DNS_KEY_ADD ? SECRET : "");
-    hm_dns_key_ask_write(&ask, &body);
-    ask_role(running, HM_DNS_ASK_KEY, &body);
+    hm_dns_key_request_write(&ask, &body);
+    ask_role(running, HM_DNS_REQUEST_KEY, &body);
 }
 
 static void expect_answer(struct running *running, const char *text)
@@ -73,13 +73,13 @@ TEST(test_first_key)
     assert_true(holds(hm_buf_view(&running.ctx.body), SECRET));
     /* No other node gets it so: that it has role dns may be a false event. */
     HM_LOCAL(hm_buf, show);
-    hm_dns_key_ask_write(
-        &(struct hm_dns_key_ask){.action = HM_DNS_KEY_SHOW, .name = hm_bytes_of_text("ns2")},
+    hm_dns_key_request_write(
+        &(struct hm_dns_key_request){.action = HM_DNS_KEY_SHOW, .name = hm_bytes_of_text("ns2")},
         &show);
     hm_buf_clear(&running.ctx.body);
     hm_module.role_request(&running.ctx, &(struct hm_role_request){.from = {{3}},
                                                                    .role = "dns",
-                                                                   .number = HM_DNS_ASK_KEY,
+                                                                   .number = HM_DNS_REQUEST_KEY,
                                                                    .body = hm_buf_view(&show),
                                                                    .token = TOKEN});
     assert_false(holds(hm_buf_view(&running.ctx.body), SECRET));
@@ -103,9 +103,9 @@ TEST(test_first_key)
 static void tell_secret(struct running *running, const uint8_t secret[32])
 {
     uint8_t sealed[32 + crypto_box_SEALBYTES];
-    assert_int_equal(running->ctx.asked.size, crypto_box_PUBLICKEYBYTES);
+    assert_int_equal(running->ctx.requested.size, crypto_box_PUBLICKEYBYTES);
     assert_int_equal(running->ctx.asked_node.bytes[0], 3);
-    assert_int_equal(crypto_box_seal(sealed, secret, 32, running->ctx.asked.data), 0);
+    assert_int_equal(crypto_box_seal(sealed, secret, 32, running->ctx.requested.data), 0);
     hm_module.role_reply(&running->ctx, running->ctx.asks,
                          &(struct hm_reply){.status = HM_OK, .body = {sealed, sizeof sealed}});
 }
@@ -168,7 +168,7 @@ TEST(test_lost_secret)
 static void ask_secret(struct running *running, uint8_t from, const uint8_t *lock)
 {
     struct hm_role_request question = {
-        .from = {{from}}, .role = "dns", .number = HM_DNS_ASK_SECRET};
+        .from = {{from}}, .role = "dns", .number = HM_DNS_REQUEST_SECRET};
     question.body = (struct hm_bytes){lock, crypto_box_PUBLICKEYBYTES};
     question.token = TOKEN;
     hm_module.role_request(&running->ctx, &question);

@@ -137,13 +137,13 @@ static void expect_findings(const char *text, const char *findings)
 {
     struct running running = {0};
     struct hm_conf_errors errors = {0};
-    struct hm_buf told = {0};
+    struct hm_buf reported = {0};
     read_section(&running, text);
     hm_module.check(running.section, NULL, &errors);
-    hm_conf_errors_print(&errors, &told);
-    hm_put_u8(&told, 0);
-    assert_string_equal((const char *)told.data, findings);
-    hm_buf_fini(&told);
+    hm_conf_errors_print(&errors, &reported);
+    hm_put_u8(&reported, 0);
+    assert_string_equal((const char *)reported.data, findings);
+    hm_buf_fini(&reported);
     hm_conf_errors_fini(&errors);
     end_section(&running);
 }
@@ -290,7 +290,7 @@ TEST(test_a_host_with_a_special_name_has_only_the_long_one)
 TEST(test_a_service_costs_its_own_virtual_hosts)
 {
     struct running running = {0};
-    size_t asked = 0;
+    size_t requested = 0;
     set_catalog();
     start(&running, free_port(), "zones: [{name: corp.internal}]\n");
     put_vhost(&running, "shop.corp.internal", 1);
@@ -302,13 +302,13 @@ TEST(test_a_service_costs_its_own_virtual_hosts)
     complete(&running);
     commit(&running);
     settle(&running);
-    catalog.vhosts_asked = &asked;
+    catalog.vhosts_asked = &requested;
     change(&running, HM_CHANGE_SERVICE, "api");
     change(&running, HM_CHANGE_SERVICE, "Web");
     settle(&running);
-    assert_in_range(asked, 1, 10);
+    assert_in_range(requested, 1, 10);
     put_consumer(&running, 3, "d3", "dns", false); /* no nginx: nothing else for virtual hosts */
-    assert_in_range(asked, 1, 10);
+    assert_in_range(requested, 1, 10);
     stop(&running);
 }
 
@@ -645,17 +645,17 @@ TEST(test_what_is_committed_is_served)
     expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index 5)\n");
     /* `hivemind dns commit` of what is committed already is answered without another write. */
     struct hm_buf body = {0};
-    hm_dns_forget_ask_write(&(struct hm_dns_forget_ask){.zone = hm_bytes_of_text("corp.internal")},
-                            &body);
-    ask_role(&running, HM_DNS_ASK_COMMIT, &body);
+    hm_dns_zone_operation_write(
+        &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text("corp.internal")}, &body);
+    ask_role(&running, HM_DNS_REQUEST_COMMIT, &body);
     assert_true(
         hm_bytes_begin(hm_buf_view(&running.ctx.answer), hm_bytes_of_text("status=0 index=5")));
     assert_int_equal(running.ctx.writes, 1);
     put_zone(&running, "old.internal", 5, NULL);
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "old.internal signing", hm_bytes_of_text("x"));
-    hm_dns_forget_ask_write(&(struct hm_dns_forget_ask){.zone = hm_bytes_of_text("old.internal")},
-                            &body);
-    ask_role(&running, HM_DNS_ASK_FORGET, &body);
+    hm_dns_zone_operation_write(
+        &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text("old.internal")}, &body);
+    ask_role(&running, HM_DNS_REQUEST_FORGET, &body);
     hm_put_u8(&running.ctx.answer, 0);
     assert_non_null(strstr((char *)running.ctx.answer.data, "first remove the DS record"));
     stop(&running);
@@ -675,7 +675,7 @@ TEST(test_a_file_creates_its_zone_once)
     snprintf(zones, sizeof zones, "zones: [{name: a.internal, sources: [{file: %s}]}]\n", path);
     reload(&running, zones);
     const struct hm_dns_named *zone = &((struct hm_dns *)running.ctx.state)->zones.items[0];
-    assert_true(zone->founds_file);
+    assert_true(zone->awaits_first_commit);
     put_zone(&running, "a.internal", 5, NULL);
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "a.internal file",
                hm_bytes_of_text("0123456789abcdef last"));
@@ -683,7 +683,7 @@ TEST(test_a_file_creates_its_zone_once)
         running.ctx.now += 1000;
         hm_module.tick(&running.ctx, running.ctx.now);
     }
-    assert_false(zone->founds_file);
+    assert_false(zone->awaits_first_commit);
     stop(&running);
     unlink(path);
 }
@@ -874,8 +874,8 @@ static bool is_right(bool is_control, const char *others)
                                                                 : 1000000,
                                           .own_ms = 1000001};
     }
-    struct hm_paths told = {.paths = paths, .paths_count = count};
-    bool right = hm_clock_judge(&told, is_control, &off_ms) == HM_CLOCK_AGREES;
+    struct hm_paths reported = {.paths = paths, .paths_count = count};
+    bool right = hm_clock_judge(&reported, is_control, &off_ms) == HM_CLOCK_AGREES;
     assert_int_equal(off_ms, strpbrk(others, "CN") ? 7999999 : 0);
     return right;
 }

@@ -379,10 +379,10 @@ TEST(test_counters)
 
 TEST(test_each_response_code_has_its_own_label)
 {
-    assert_string_equal(hm_dns_counted_code(hm_dns_code_place(HM_DNS_NOTAUTH)), "NOTAUTH");
-    assert_string_equal(hm_dns_counted_code(hm_dns_code_place(HM_DNS_YXDOMAIN)), "YXDOMAIN");
-    assert_string_equal(hm_dns_counted_code(hm_dns_code_place(HM_DNS_BADVERS)), "BADVERS");
-    assert_string_equal(hm_dns_counted_code(hm_dns_code_place((enum hm_dns_rcode)23)), "other");
+    assert_string_equal(hm_dns_counted_code(hm_dns_code_index(HM_DNS_NOTAUTH)), "NOTAUTH");
+    assert_string_equal(hm_dns_counted_code(hm_dns_code_index(HM_DNS_YXDOMAIN)), "YXDOMAIN");
+    assert_string_equal(hm_dns_counted_code(hm_dns_code_index(HM_DNS_BADVERS)), "BADVERS");
+    assert_string_equal(hm_dns_counted_code(hm_dns_code_index((enum hm_dns_rcode)23)), "other");
     for (size_t code = 0; code < HM_DNS_COUNTED_CODES; code++) {
         assert_non_null(hm_dns_counted_code(code));
     }

@@ -64,7 +64,7 @@ static struct hm_dns_image *take(const struct hm_dns_image *before, const char *
 {
     struct taking taking = {
         .axfr = {.server = "peer",
-                 .take = take_record,
+                 .deliver = take_record,
                  .kind = before ? HM_DNS_AXFR_CHANGES : HM_DNS_AXFR_WHOLE},
     };
     uint32_t ttl;

@@ -118,7 +118,7 @@ static bool is_accepted(uint16_t type, struct hm_bytes data)
 {
     uint8_t copy[DATA_MAX + 1];
     memcpy(copy, data.data, data.size);
-    return hm_dns_own_takes(type) && hm_dns_own_check(type, copy, data.size) &&
+    return hm_dns_static_accepts(type) && hm_dns_static_check(type, copy, data.size) &&
            hm_dns_form_fits(type, data);
 }
 

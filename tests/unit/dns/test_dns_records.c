@@ -80,10 +80,10 @@ TEST(test_data_of_types)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         uint8_t data[64] = {0};
         memcpy(data, rows[i].data.data, rows[i].data.size);
-        assert_int_equal(hm_dns_own_check(rows[i].type, data, rows[i].data.size), rows[i].sound);
+        assert_int_equal(hm_dns_static_check(rows[i].type, data, rows[i].data.size), rows[i].sound);
     }
     uint8_t name[] = "\x04MaiL";
-    assert_true(hm_dns_own_check(HM_DNS_NS, name, sizeof name));
+    assert_true(hm_dns_static_check(HM_DNS_NS, name, sizeof name));
     assert_memory_equal(name, "\x04mail", sizeof name);
 }
 
@@ -91,17 +91,17 @@ TEST(test_a_cname_stands_alone)
 {
     struct hm_arena arena = {0};
     struct hm_buf value = {0};
-    struct hm_dns_own own = {0};
-    struct hm_dns_own read;
-    assert_true(hm_dns_own_add(&own, &arena, HM_DNS_CNAME, 60, BYTES("\x01x\x00")));
-    hm_dns_own_write(&own, &value);
-    assert_true(hm_dns_own_read(hm_buf_view(&value), &arena, &read));
-    assert_true(hm_dns_own_has(hm_buf_view(&value), HM_DNS_CNAME));
-    assert_false(hm_dns_own_has(hm_buf_view(&value), HM_DNS_NS));
-    assert_true(hm_dns_own_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01")));
+    struct hm_dns_static own = {0};
+    struct hm_dns_static read;
+    assert_true(hm_dns_static_add(&own, &arena, HM_DNS_CNAME, 60, BYTES("\x01x\x00")));
+    hm_dns_static_write(&own, &value);
+    assert_true(hm_dns_static_read(hm_buf_view(&value), &arena, &read));
+    assert_true(hm_dns_static_has(hm_buf_view(&value), HM_DNS_CNAME));
+    assert_false(hm_dns_static_has(hm_buf_view(&value), HM_DNS_NS));
+    assert_true(hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01")));
     hm_buf_clear(&value);
-    hm_dns_own_write(&own, &value);
-    assert_false(hm_dns_own_read(hm_buf_view(&value), &arena, &read));
+    hm_dns_static_write(&own, &value);
+    assert_false(hm_dns_static_read(hm_buf_view(&value), &arena, &read));
     hm_buf_fini(&value);
     hm_arena_fini(&arena);
 }
@@ -111,14 +111,15 @@ TEST(test_a_cname_stands_alone)
 static void ask_add(struct running *running, const char *name, uint16_t type, struct hm_bytes data)
 {
     struct hm_buf ask = {0};
-    hm_dns_edit_ask_write(&(struct hm_dns_edit_ask){.zone = hm_bytes_of_text("corp.internal"),
-                                                    .name = hm_bytes_of_text(name),
-                                                    .type = type,
-                                                    .ttl = 60,
-                                                    .rdata = data,
-                                                    .timeout_ms = 1000},
-                          &ask);
-    ask_role(running, HM_DNS_ASK_EDIT, &ask);
+    hm_dns_edit_request_write(
+        &(struct hm_dns_edit_request){.zone = hm_bytes_of_text("corp.internal"),
+                                      .name = hm_bytes_of_text(name),
+                                      .type = type,
+                                      .ttl = 60,
+                                      .rdata = data,
+                                      .timeout_ms = 1000},
+        &ask);
+    ask_role(running, HM_DNS_REQUEST_EDIT, &ask);
 }
 
 static void expect_answer(struct running *running, const char *text)
@@ -148,7 +149,7 @@ TEST(test_a_node_that_is_slower_tries_again)
 {
     struct running running = {0};
     struct hm_arena arena = {0};
-    struct hm_dns_own others = {0};
+    struct hm_dns_static others = {0};
     struct hm_buf value = {0};
     start_zone(&running, "");
     ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
@@ -157,8 +158,8 @@ TEST(test_a_node_that_is_slower_tries_again)
     hm_module.written(&running.ctx, first, &conflict);
     assert_int_equal(running.ctx.writes, first); /* what was in the way is not here yet */
     assert_int_equal(running.ctx.answer.size, 0);
-    hm_dns_own_add(&others, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
-    hm_dns_own_write(&others, &value);
+    hm_dns_static_add(&others, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
+    hm_dns_static_write(&others, &value);
     put_record(&running, HM_DNS_SCOPE_RECORDS, "corp.internal db", hm_buf_view(&value));
     assert_int_equal(running.ctx.writes, first + 1);
     commit(&running);
@@ -191,11 +192,11 @@ TEST(test_a_notified_secondary_finds_the_change)
     stop(&running);
 }
 
-static void ask_proof(struct running *running, const char *asker, const char *change)
+static void ask_proof(struct running *running, const char *requester, const char *change)
 {
     struct hm_buf ask = {0};
     hm_buf_append_text(&ask, change);
-    running->ctx.asker = asker;
+    running->ctx.requester = requester;
     ask_role(running, HM_DNS_REQUEST_CHALLENGE, &ask);
 }
 
@@ -236,14 +237,15 @@ TEST(test_nginx_proves_names)
 
 TEST(test_a_host_changes_nothing)
 {
-    static const uint32_t changes[] = {HM_DNS_ASK_FORGET, HM_DNS_ASK_EDIT,   HM_DNS_ASK_IMPORT,
-                                       HM_DNS_ASK_SERIAL, HM_DNS_ASK_COMMIT, HM_DNS_ASK_TRANSFER,
-                                       HM_DNS_ASK_NOTIFY};
+    static const uint32_t changes[] = {HM_DNS_REQUEST_FORGET, HM_DNS_REQUEST_EDIT,
+                                       HM_DNS_REQUEST_IMPORT, HM_DNS_REQUEST_SERIAL,
+                                       HM_DNS_REQUEST_COMMIT, HM_DNS_REQUEST_TRANSFER,
+                                       HM_DNS_REQUEST_NOTIFY};
     struct running running = {0};
     char denied[16];
     snprintf(denied, sizeof denied, "status=%d ", HM_DENIED);
     start_zone(&running, "");
-    running.ctx.asker = "host";
+    running.ctx.requester = "host";
     for (size_t i = 0; i < HM_COUNT(changes); i++) {
         struct hm_buf body = {0};
         ask_role(&running, changes[i], &body);
@@ -344,9 +346,9 @@ TEST(test_a_reverse_zone_moves)
         }
         assert_true(may_transfer_reverse(&running, (uint8_t)(1 + owner)));
         assert_false(may_transfer_reverse(&running, (uint8_t)(2 - owner)));
-        hm_dns_forget_ask_write(&(struct hm_dns_forget_ask){.zone = hm_bytes_of_text(zones[owner])},
-                                &ask);
-        ask_role(&running, HM_DNS_ASK_NOTIFY, &ask);
+        hm_dns_zone_operation_write(
+            &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text(zones[owner])}, &ask);
+        ask_role(&running, HM_DNS_REQUEST_NOTIFY, &ask);
         expect_answer(&running, notified[i]);
     }
     stop(&running);
@@ -361,12 +363,12 @@ TEST(test_an_unresponsive_secondary_of_a_busy_zone)
     for (int i = 0; i < 7; i++) {
         char key[32];
         struct hm_arena arena = {0};
-        struct hm_dns_own own = {0};
+        struct hm_dns_static own = {0};
         struct hm_buf value = {0};
         assert_false(was_logged(&running, "secondary not notified"));
         snprintf(key, sizeof key, "corp.internal db%d", i);
-        hm_dns_own_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
-        hm_dns_own_write(&own, &value);
+        hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
+        hm_dns_static_write(&own, &value);
         put_record(&running, HM_DNS_SCOPE_RECORDS, key, hm_buf_view(&value));
         wait_until(&running, hm_dns_committed_shows);
         for (int second = 0; second < 10; second++) {
@@ -442,10 +444,10 @@ TEST(test_a_listing_merges_the_records_of_roles)
         HM_LOCAL(hm_arena, arena);
         struct hm_buf body = {0};
         struct hm_dns_names names;
-        hm_dns_names_ask_write(&(struct hm_dns_names_ask){hm_bytes_of_text("corp.internal"),
-                                                          hm_bytes_of_text(items[after])},
-                               &body);
-        ask_role(&running, HM_DNS_ASK_RECORDS, &body);
+        hm_dns_names_request_write(&(struct hm_dns_names_request){hm_bytes_of_text("corp.internal"),
+                                                                  hm_bytes_of_text(items[after])},
+                                   &body);
+        ask_role(&running, HM_DNS_REQUEST_RECORDS, &body);
         assert_true(hm_dns_names_read(hm_buf_view(&running.ctx.body), &arena, &names));
         assert_int_equal(names.items_count, HM_COUNT(items) - 1 - after);
         for (size_t i = 0; i < names.items_count; i++) {
@@ -494,7 +496,7 @@ TEST(test_an_export_continues_after_a_name)
         struct hm_buf body = {0};
         hm_wire_put_bytes(&body, hm_dns_name_bytes(&zone));
         hm_wire_put_bytes(&body, rows[i].after);
-        ask_role(&running, HM_DNS_ASK_EXPORT, &body);
+        ask_role(&running, HM_DNS_REQUEST_EXPORT, &body);
         expect_answer(&running, rows[i].answer);
     }
     stop(&running);
@@ -505,13 +507,13 @@ TEST(test_a_full_zone)
 {
     struct running running = {0};
     struct hm_arena arena = {0};
-    struct hm_dns_own own = {0};
+    struct hm_dns_static own = {0};
     struct hm_buf value = {0};
     start_zone(&running, "");
-    assert_true(hm_dns_own_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x07")));
-    hm_dns_own_write(&own, &value);
+    assert_true(hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x07")));
+    hm_dns_static_write(&own, &value);
     running.quiet = true;
-    for (unsigned i = 0; i < HM_DNS_OWN_NAMES_MAX; i++) {
+    for (unsigned i = 0; i < HM_DNS_STATIC_NAMES_MAX; i++) {
         char key[64];
         snprintf(key, sizeof key, "corp.internal n%u", i);
         put_record(&running, HM_DNS_SCOPE_RECORDS, key, hm_buf_view(&value));
@@ -744,7 +746,7 @@ TEST(test_why_agrees_with_the_answer)
             hm_buf_printf(&ask, ",\"type\":\"%s\"", rows[i].type);
         }
         hm_buf_append_text(&ask, "}");
-        ask_role(&running, HM_DNS_ASK_WHY, &ask);
+        ask_role(&running, HM_DNS_REQUEST_WHY, &ask);
         expect_answer(&running, rows[i].source);
     }
     stop(&running);
@@ -761,7 +763,7 @@ TEST(test_records_that_come_first)
     assert_true(was_logged(&running, "record skipped"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 60 IN A 10.9.9.9");
     hm_buf_append_text(&ask, "{\"name\":\"web.corp.internal\"}");
-    ask_role(&running, HM_DNS_ASK_WHY, &ask);
+    ask_role(&running, HM_DNS_REQUEST_WHY, &ask);
     expect_answer(&running, "\"holder\":\"records\"");
     stop(&running);
 }

@@ -569,23 +569,23 @@ TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
     assert_false(hm_dns_server_holds(running->server));
     const unsigned threads[] = {4, 1}; /* more than before, and fewer */
     for (size_t t = 0; t < 2; t++) {
-        int asking[ASKING];
+        int requesting[ASKING];
         start_again(running, &io, threads[t]);
         assert_int_equal(keeper.count, 4 + 1);
         assert_true(hm_dns_server_holds(running->server));
         for (size_t i = 0; i < ASKING; i++) {
-            asking[i] = dial(running, "127.0.0.1", SOCK_DGRAM);
-            send_question(asking[i], "web.corp.internal", false);
+            requesting[i] = dial(running, "127.0.0.1", SOCK_DGRAM);
+            send_question(requesting[i], "web.corp.internal", false);
         }
         int tcp = dial(running, "127.0.0.1", SOCK_STREAM);
         send_question(tcp, "web.corp.internal", true);
-        assert_int_equal(recv(asking[0], &(uint8_t){0}, 1, MSG_DONTWAIT), -1);
+        assert_int_equal(recv(requesting[0], &(uint8_t){0}, 1, MSG_DONTWAIT), -1);
         struct hm_buf error = {0};
         assert_int_equal(hm_dns_server_release(running->server, &error), HM_OK);
         for (size_t i = 0; i < ASKING; i++) {
             uint8_t packet[HM_DNS_UDP_MAX];
-            assert_true(recv(asking[i], packet, sizeof packet, 0) > HM_DNS_HEADER_SIZE);
-            close(asking[i]);
+            assert_true(recv(requesting[i], packet, sizeof packet, 0) > HM_DNS_HEADER_SIZE);
+            close(requesting[i]);
         }
         assert_int_equal(read_answer(tcp), 2);
         close(tcp);
@@ -594,7 +594,7 @@ TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
     assert_int_equal(keeper.count, 0);
 }
 
-struct asker {
+struct requester {
     pthread_t thread;
     int fd;
     bool ends;
@@ -604,11 +604,12 @@ struct asker {
 /* Asks one question after the other, and counts those without an answer or a refusal. */
 static void *ask_on(void *argument)
 {
-    struct asker *asker = argument;
-    while (!__atomic_load_n(&asker->ends, __ATOMIC_ACQUIRE) && asker->lost == 0) {
+    struct requester *requester = argument;
+    while (!__atomic_load_n(&requester->ends, __ATOMIC_ACQUIRE) && requester->lost == 0) {
         uint8_t packet[HM_DNS_UDP_MAX];
-        send_question(asker->fd, "web.corp.internal", false);
-        asker->lost += recv(asker->fd, packet, sizeof packet, 0) < 0 && errno != ECONNREFUSED;
+        send_question(requester->fd, "web.corp.internal", false);
+        requester->lost +=
+            recv(requester->fd, packet, sizeof packet, 0) < 0 && errno != ECONNREFUSED;
     }
     return NULL;
 }
@@ -618,21 +619,21 @@ TEST(test_a_restart_delays_no_client, set_up, tear_down)
 {
     enum { ASKERS = 3, RESTARTS = 300 };
     struct running *running = *given;
-    struct asker askers[ASKERS] = {0};
+    struct requester requesters[ASKERS] = {0};
     unsigned lost = 0;
     start_on(running, "127.0.0.1", 60000);
     for (size_t i = 0; i < ASKERS; i++) {
-        askers[i].fd = dial(running, "127.0.0.1", SOCK_DGRAM);
-        assert_int_equal(pthread_create(&askers[i].thread, NULL, ask_on, &askers[i]), 0);
+        requesters[i].fd = dial(running, "127.0.0.1", SOCK_DGRAM);
+        assert_int_equal(pthread_create(&requesters[i].thread, NULL, ask_on, &requesters[i]), 0);
     }
     for (unsigned i = 0; i < RESTARTS; i++) {
         start_again(running, NULL, 1 + i % 3);
     }
     for (size_t i = 0; i < ASKERS; i++) {
-        __atomic_store_n(&askers[i].ends, true, __ATOMIC_RELEASE);
-        assert_int_equal(pthread_join(askers[i].thread, NULL), 0);
-        close(askers[i].fd);
-        lost += askers[i].lost;
+        __atomic_store_n(&requesters[i].ends, true, __ATOMIC_RELEASE);
+        assert_int_equal(pthread_join(requesters[i].thread, NULL), 0);
+        close(requesters[i].fd);
+        lost += requesters[i].lost;
     }
     assert_int_equal(lost, 0);
 }

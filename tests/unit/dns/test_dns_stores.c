@@ -101,7 +101,7 @@ static void make_zone(struct hm_random *random, char zone[ZONE_BYTES])
 static struct hm_dns_set set_of(const struct hm_dns_image_set *from)
 {
     struct hm_dns_set set = {.type = from->type, .ttl = from->ttl};
-    set.finds_addresses = hm_dns_own_finds_addresses(from->type, &set.target_offset);
+    set.finds_addresses = hm_dns_static_finds_addresses(from->type, &set.target_offset);
     for (uint32_t i = 0; i < from->count; i++) {
         hm_dns_set_add(&set, from->rdata[i], true, (struct hm_bytes){0});
     }

@@ -323,7 +323,7 @@ TEST(test_signed)
     LDNS_FREE(wire);
     hm_dns_tsig_start(&secondary, &key);
     size = hm_dns_tsig_sign(&secondary, message, size, NOW);
-    assert_int_equal(hm_dns_tsig_take_request(message, &size, NOW, find_key, &key, &tsig),
+    assert_int_equal(hm_dns_tsig_verify_request(message, &size, NOW, find_key, &key, &tsig),
                      HM_DNS_TSIG_GOOD);
     assert_true(hm_dns_query_read((struct hm_bytes){message, size}, &query));
     struct hm_dns_transfer *transfer =
@@ -331,7 +331,7 @@ TEST(test_signed)
     unsigned messages = 0;
     for (; !hm_dns_transfer_is_done(transfer); messages++) {
         size = hm_dns_transfer_next(transfer, message, HM_DNS_TCP_MAX, NOW);
-        assert_int_equal(hm_dns_tsig_take_answer(&secondary, message, &size, NOW),
+        assert_int_equal(hm_dns_tsig_verify_answer(&secondary, message, &size, NOW),
                          HM_DNS_TSIG_GOOD);
     }
     assert_true(messages > 3);

@@ -115,8 +115,8 @@ TEST(test_answers_ldns)
         struct message request = sign_by_ldns(false, of_ldns[i].name, NULL, false, &mac, &time);
         struct message plain = make_message(false);
         struct hm_dns_tsig tsig;
-        assert_int_equal(hm_dns_tsig_take_request(request.bytes, &request.size, time + FUDGE,
-                                                  find_key, &key, &tsig),
+        assert_int_equal(hm_dns_tsig_verify_request(request.bytes, &request.size, time + FUDGE,
+                                                    find_key, &key, &tsig),
                          HM_DNS_TSIG_GOOD);
         assert_int_equal(request.size, plain.size);
         assert_memory_equal(request.bytes, plain.bytes, plain.size);
@@ -148,7 +148,7 @@ TEST(test_queries_ldns)
             uint64_t time;
             struct message answer =
                 sign_by_ldns(true, of_ldns[i].name, mac, next > 0, &answer_mac, &time);
-            assert_int_equal(hm_dns_tsig_take_answer(&tsig, answer.bytes, &answer.size, time),
+            assert_int_equal(hm_dns_tsig_verify_answer(&tsig, answer.bytes, &answer.size, time),
                              HM_DNS_TSIG_GOOD);
             assert_int_equal(answer.size, make_message(true).size);
             ldns_rdf_deep_free(mac);
@@ -171,7 +171,7 @@ TEST(test_vectors)
         struct hm_dns_tsig tsig;
         bool enough = vectors[i].mac_size >= full[vectors[i].algorithm] / 2;
         assert_int_equal(
-            hm_dns_tsig_take_request(message, &size, VECTOR_TIME, find_key, &key, &tsig),
+            hm_dns_tsig_verify_request(message, &size, VECTOR_TIME, find_key, &key, &tsig),
             enough ? HM_DNS_TSIG_GOOD : HM_DNS_TSIG_MALFORMED);
         if (enough) {
             assert_int_equal(tsig.peer_time, VECTOR_TIME);
@@ -181,22 +181,22 @@ TEST(test_vectors)
 }
 
 /* A request that is refused with `error`, as the client learns it from the answer. */
-static void refused(const struct hm_dns_tsig_key *asker, const struct hm_dns_tsig_key *known,
+static void refused(const struct hm_dns_tsig_key *requester, const struct hm_dns_tsig_key *known,
                     uint64_t now, uint16_t error)
 {
     struct hm_dns_tsig client;
     struct hm_dns_tsig server;
-    hm_dns_tsig_start(&client, asker);
+    hm_dns_tsig_start(&client, requester);
     struct message request = make_message(false);
     request.size = hm_dns_tsig_sign(&client, request.bytes, request.size, VECTOR_TIME);
     struct hm_dns_tsig_key copy = *known;
     assert_int_equal(
-        hm_dns_tsig_take_request(request.bytes, &request.size, now, find_key, &copy, &server),
+        hm_dns_tsig_verify_request(request.bytes, &request.size, now, find_key, &copy, &server),
         HM_DNS_TSIG_BAD);
     assert_int_equal(server.error, error);
     struct message answer = make_message(true);
     answer.size = hm_dns_tsig_sign(&server, answer.bytes, answer.size, now);
-    assert_int_equal(hm_dns_tsig_take_answer(&client, answer.bytes, &answer.size, VECTOR_TIME),
+    assert_int_equal(hm_dns_tsig_verify_answer(&client, answer.bytes, &answer.size, VECTOR_TIME),
                      HM_DNS_TSIG_BAD);
     assert_int_equal(client.error, error);
     if (error == 18) {
@@ -230,14 +230,14 @@ TEST(test_changed)
         message[at] ^= 1;
         size_t size = vectors[0].size;
         enum hm_dns_tsig_result result =
-            hm_dns_tsig_take_request(message, &size, VECTOR_TIME, find_key, &key, &tsig);
+            hm_dns_tsig_verify_request(message, &size, VECTOR_TIME, find_key, &key, &tsig);
         if (at >= 2) { /* the id: the signature has the one that counts */
             assert_int_not_equal(result, HM_DNS_TSIG_GOOD);
         }
         memcpy(message, vectors[0].message, sizeof message);
         size = at;
         assert_int_equal(
-            hm_dns_tsig_take_request(message, &size, VECTOR_TIME, find_key, &key, &tsig),
+            hm_dns_tsig_verify_request(message, &size, VECTOR_TIME, find_key, &key, &tsig),
             HM_DNS_TSIG_MALFORMED);
     }
 }
@@ -248,24 +248,24 @@ TEST(test_unsigned_between)
     struct hm_dns_tsig client;
     hm_dns_tsig_start(&client, &key);
     struct message message = make_message(true);
-    assert_int_equal(hm_dns_tsig_take_answer(&client, message.bytes, &message.size, VECTOR_TIME),
+    assert_int_equal(hm_dns_tsig_verify_answer(&client, message.bytes, &message.size, VECTOR_TIME),
                      HM_DNS_TSIG_BAD); /* the first is signed */
     struct hm_dns_tsig server = client;
     server.error = 0;
     message.size = hm_dns_tsig_sign(&server, message.bytes, message.size, VECTOR_TIME);
-    assert_int_equal(hm_dns_tsig_take_answer(&client, message.bytes, &message.size, VECTOR_TIME),
+    assert_int_equal(hm_dns_tsig_verify_answer(&client, message.bytes, &message.size, VECTOR_TIME),
                      HM_DNS_TSIG_GOOD);
     for (int i = 0; i < 99; i++) {
         message = make_message(true);
         assert_int_equal(
-            hm_dns_tsig_take_answer(&client, message.bytes, &message.size, VECTOR_TIME),
+            hm_dns_tsig_verify_answer(&client, message.bytes, &message.size, VECTOR_TIME),
             HM_DNS_TSIG_NONE);
     }
     message = make_message(true);
-    assert_int_equal(hm_dns_tsig_take_answer(&client, message.bytes, &message.size, VECTOR_TIME),
+    assert_int_equal(hm_dns_tsig_verify_answer(&client, message.bytes, &message.size, VECTOR_TIME),
                      HM_DNS_TSIG_BAD);
     message.size = hm_dns_tsig_sign(&server, message.bytes, message.size, VECTOR_TIME);
-    assert_int_equal(hm_dns_tsig_take_answer(&client, message.bytes, &message.size, VECTOR_TIME),
+    assert_int_equal(hm_dns_tsig_verify_answer(&client, message.bytes, &message.size, VECTOR_TIME),
                      HM_DNS_TSIG_BAD); /* it does not cover the 99 */
 }
 
@@ -275,7 +275,7 @@ TEST(test_unsigned_request)
     size_t size = message.size;
     struct hm_dns_tsig tsig;
     assert_int_equal(
-        hm_dns_tsig_take_request(message.bytes, &message.size, 0, find_key, NULL, &tsig),
+        hm_dns_tsig_verify_request(message.bytes, &message.size, 0, find_key, NULL, &tsig),
         HM_DNS_TSIG_NONE);
     assert_int_equal(message.size, size);
 }

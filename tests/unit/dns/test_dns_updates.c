@@ -114,13 +114,13 @@ static void write_batch(struct fixture *fixture)
 TEST(test_several_updates_of_one_name, set_up, tear_down)
 {
     struct fixture *fixture = *given;
-    assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     struct hm_dns_update_record changes[] = {address("a.corp.internal", "\2\2\2\2"),
                                              address("ns1.corp.internal", "\2\2\2\2")};
     struct hm_dns_update refused = {.changes = changes, .change_count = 2};
     assert_int_equal(judge(fixture, "all", &refused), HM_DNS_UPDATE_DECIDED); /* a nameserver */
     assert_int_equal(fixture->rcode, HM_DNS_REFUSED);
-    assert_int_equal(add(fixture, "all", "a.corp.internal", "\3\3\3\3"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "all", "a.corp.internal", "\3\3\3\3"), HM_DNS_UPDATE_ACCEPTED);
     struct hm_dns_update_record absent = {name_of("a.corp.internal"), HM_DNS_ANY,
                                           HM_DNS_CLASS_NONE};
     struct hm_dns_update first = {.prerequisites = &absent, .prerequisite_count = 1};
@@ -150,7 +150,8 @@ TEST(test_grants, set_up, tear_down)
         assert_int_equal(hm_dns_grants_allow(&fixture->zone.grants, &key, &owner, HM_DNS_A),
                          rows[i].granted);
     }
-    assert_int_equal(add(fixture, "some", "a.dyn.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "some", "a.dyn.corp.internal", "\1\1\1\1"),
+                     HM_DNS_UPDATE_ACCEPTED);
     assert_int_equal(add(fixture, "some", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_DECIDED);
     assert_int_equal(fixture->rcode, HM_DNS_REFUSED);
     struct hm_dns_name name = name_of("a.dyn.corp.internal");
@@ -175,10 +176,10 @@ TEST(test_limits, set_up, tear_down)
     assert_int_equal(fixture->rcode, HM_DNS_REFUSED);
     assert_int_equal(fixture->batch.name_count, 0);
     all.change_count = 250;
-    assert_int_equal(judge(fixture, "all", &all), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(judge(fixture, "all", &all), HM_DNS_UPDATE_ACCEPTED);
     assert_int_equal(add(fixture, "all", "n250.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_LATER);
     assert_true(fixture->batch.is_full);
-    assert_int_equal(add(fixture, "all", "n1.corp.internal", "\2\2\2\2"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "all", "n1.corp.internal", "\2\2\2\2"), HM_DNS_UPDATE_ACCEPTED);
 
     static struct hm_dns_update_record many[3000];
     static uint8_t data[3000][12];
@@ -193,7 +194,7 @@ TEST(test_limits, set_up, tear_down)
     assert_int_equal(judge(fixture, "all", &large), HM_DNS_UPDATE_DECIDED);
     assert_int_equal(fixture->rcode, HM_DNS_REFUSED);
     large.change_count = 2000;
-    assert_int_equal(judge(fixture, "all", &large), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(judge(fixture, "all", &large), HM_DNS_UPDATE_ACCEPTED);
 }
 
 /* A key that fills the zone with names leaves room for `dns add`. */
@@ -201,27 +202,27 @@ TEST(test_space_for_others, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct running *running = &fixture->running;
-    struct hm_dns_own own = {0};
+    struct hm_dns_static own = {0};
     struct hm_buf value = {0};
-    assert_true(hm_dns_own_add(&own, &fixture->arena, HM_DNS_A, 60, BYTES("\1\1\1\1")));
-    hm_dns_own_write(&own, &value);
+    assert_true(hm_dns_static_add(&own, &fixture->arena, HM_DNS_A, 60, BYTES("\1\1\1\1")));
+    hm_dns_static_write(&own, &value);
     running->quiet = true;
     for (unsigned i = 0; i < 9000 - 1; i++) {
         char key[64];
         (void)snprintf(key, sizeof key, "corp.internal n%u", i);
         put_record(running, HM_DNS_SCOPE_RECORDS, key, hm_buf_view(&value));
     }
-    assert_int_equal(add(fixture, "all", "last.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "all", "last.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     assert_int_equal(add(fixture, "all", "more.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_DECIDED);
     assert_int_equal(fixture->rcode, HM_DNS_REFUSED);
-    assert_int_equal(add(fixture, "all", "n7.corp.internal", "\2\2\2\2"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "all", "n7.corp.internal", "\2\2\2\2"), HM_DNS_UPDATE_ACCEPTED);
     /* One name in place of another one. */
     struct hm_dns_update_record swap[] = {
         address("more.corp.internal", "\1\1\1\1"),
         {.name = name_of("n8.corp.internal"), .type = HM_DNS_ANY, .rr_class = HM_DNS_CLASS_ANY}};
     assert_int_equal(
         judge(fixture, "all", &(struct hm_dns_update){.changes = swap, .change_count = 2}),
-        HM_DNS_UPDATE_TAKEN);
+        HM_DNS_UPDATE_ACCEPTED);
     hm_buf_fini(&value);
 }
 
@@ -230,8 +231,8 @@ TEST(test_conflicts, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     const struct hm_records *records = hm_module_records(&fixture->running.ctx);
-    assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_TAKEN);
-    assert_int_equal(add(fixture, "all", "b.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
+    assert_int_equal(add(fixture, "all", "b.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     hm_dns_update_batch_end(&fixture->batch);
     assert_int_equal(hm_dns_update_batch_fate(&fixture->batch, records, &fixture->contested),
                      HM_DNS_UPDATE_UNDECIDED);
@@ -241,14 +242,14 @@ TEST(test_conflicts, set_up, tear_down)
                      HM_DNS_UPDATE_CONFLICT);
     begin(fixture);
     assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_LATER);
-    assert_int_equal(add(fixture, "all", "b.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "all", "b.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     write_batch(fixture);
     assert_int_equal(hm_dns_update_batch_fate(&fixture->batch, records, &fixture->contested),
                      HM_DNS_UPDATE_WRITTEN);
     begin(fixture);
     fixture->batch.is_contested = true;
     assert_int_equal(add(fixture, "all", "b.corp.internal", "\2\2\2\2"), HM_DNS_UPDATE_LATER);
-    assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_TAKEN);
+    assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     write_batch(fixture);
     ldns_pkt *answer = ask_dns(&fixture->running, "a.corp.internal", LDNS_RR_TYPE_A);
     assert_int_equal(ldns_pkt_ancount(answer), 2);

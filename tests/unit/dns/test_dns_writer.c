@@ -15,14 +15,14 @@ struct world {
     struct dns_fixture fixture;
     struct hm_dns_writer *writer;
     pthread_mutex_t gate;
-    unsigned told;      /* how often it was told that an order is done */
+    unsigned reported;  /* how often it was told that an order is done */
     unsigned addresses; /* that `look` has found */
 };
 
 static void count_told(void *context)
 {
     struct world *world = context;
-    __atomic_add_fetch(&world->told, 1, __ATOMIC_RELEASE);
+    __atomic_add_fetch(&world->reported, 1, __ATOMIC_RELEASE);
 }
 
 static void stand(void *argument)
@@ -125,7 +125,7 @@ TEST(test_a_later_order_replaces_one_that_waits)
     }
     assert_false(wait_for_all(&world, 0));
     assert_false(wait_for_all(&world, 1));
-    assert_int_equal(__atomic_load_n(&world.told, __ATOMIC_ACQUIRE), 0);
+    assert_int_equal(__atomic_load_n(&world.reported, __ATOMIC_ACQUIRE), 0);
     pthread_mutex_unlock(&world.gate);
     assert_true(wait_for_all(&world, HM_DNS_WRITER_FOR_EVER));
     expect_addresses(&world, "web.corp.internal", 19999 % 7);
@@ -135,7 +135,7 @@ TEST(test_a_later_order_replaces_one_that_waits)
     assert_int_equal(hm_dns_soa_number(soa), 8 + 19999);
     urcu_qsbr_thread_offline();
     stop(&world); /* waits for the thread */
-    assert_int_equal(world.told, 1);
+    assert_int_equal(world.reported, 1);
 }
 
 static void put_many(struct world *world, unsigned count)
@@ -161,13 +161,13 @@ TEST(test_many_names)
     hm_dns_writer_run(world.writer, stand, &world);
     put_many(&world, 30000);
     assert_false(hm_dns_writer_has_room(world.writer));
-    assert_int_equal(__atomic_load_n(&world.told, __ATOMIC_ACQUIRE), 0);
+    assert_int_equal(__atomic_load_n(&world.reported, __ATOMIC_ACQUIRE), 0);
     pthread_mutex_unlock(&world.gate);
     assert_true(wait_for_all(&world, HM_DNS_WRITER_FOR_EVER));
     assert_true(hm_dns_writer_has_room(world.writer));
     put_many(&world, 30000);
     hm_dns_writer_free(world.writer);
-    assert_int_equal(world.told, 1);
+    assert_int_equal(world.reported, 1);
     assert_int_equal(hm_dns_map_name_count(world.fixture.map), 1 + 20000);
     world.writer = NULL;
     stop(&world);

@@ -39,7 +39,7 @@ struct world {
     struct fact_host hosts[8];
     struct fact_instance instances[32];
     struct fact_vhost vhosts[4];
-    size_t asked; /* how often for the instances of a service */
+    size_t requested; /* how often for the instances of a service */
 };
 
 static struct hm_addr addr_of(const char *text)
@@ -53,7 +53,7 @@ static bool see_service(void *context, const struct hm_name *name, struct hm_dns
 {
     struct world *world = context;
     bool found = false;
-    world->asked++;
+    world->requested++;
     for (const struct fact_instance *at = world->instances; at->service; at++) {
         if (hm_name_is(name, at->service)) {
             hm_dns_targets_add_instance(out, &(struct hm_dns_instance){
@@ -683,9 +683,9 @@ TEST(test_addresses_that_services_have_of_their_own)
         snprintf(names[i], sizeof names[i], "at-10-0-1-%zu", i);
         world.instances[3 + i] = (struct fact_instance){"web", names[i], "10.0.1.1:80", 1};
     }
-    world.asked = 0;
+    world.requested = 0;
     change_service(&world, "web");
-    assert_in_range(world.asked, 1, 10);
+    assert_in_range(world.requested, 1, 10);
     stop(&world);
 }
 

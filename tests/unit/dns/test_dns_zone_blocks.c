@@ -20,7 +20,7 @@ static void take(struct hm_dns_content *content, unsigned number)
     snprintf(text, sizeof text, "h%u", number);
     assert_int_equal(hm_dns_name_parse_below(text, &content->zone, &record.name), HM_OK);
     record.rdata = (struct hm_bytes){address, sizeof address};
-    hm_dns_content_take(content, &record, &errors);
+    hm_dns_content_add_record(content, &record, &errors);
     assert_int_equal(errors.count, 0);
 }
 

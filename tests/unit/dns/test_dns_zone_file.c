@@ -51,7 +51,7 @@ static void show(void *context, const struct hm_dns_file_record *record,
 static void expect_of(struct files files, const char *records, const char *findings,
                       unsigned opened)
 {
-    struct hm_dns_file_reader reader = {.context = &files, .open = open_file, .take = show};
+    struct hm_dns_file_reader reader = {.context = &files, .open = open_file, .deliver = show};
     struct hm_dns_name zone;
     struct hm_arena arena = {0};
     struct hm_conf_errors errors = {0};
@@ -347,7 +347,7 @@ TEST(test_findings_quote_no_secret)
     };
     for (size_t i = 0; i < sizeof secrets / sizeof *secrets; i++) {
         struct files files = {.zone = "$TTL 60\n$INCLUDE sub/other\n", .other = secrets[i]};
-        struct hm_dns_file_reader reader = {.context = &files, .open = open_file, .take = show};
+        struct hm_dns_file_reader reader = {.context = &files, .open = open_file, .deliver = show};
         struct hm_dns_name zone;
         struct hm_arena arena = {0};
         struct hm_conf_errors errors = {0};
@@ -453,10 +453,10 @@ TEST(test_content)
     struct hm_dns_content content = {0};
     struct hm_conf_errors errors = {0};
     struct hm_arena arena = {0};
-    struct hm_dns_own own;
+    struct hm_dns_static own;
     struct hm_buf found = {0};
     struct hm_dns_file_reader reader = {
-        .context = &content, .open = hm_dns_file_open, .take = hm_dns_content_take};
+        .context = &content, .open = hm_dns_file_open, .deliver = hm_dns_content_add_record};
     assert_int_equal(hm_dns_name_parse("corp.internal", &content.zone), HM_OK);
     char path[] = "/tmp/hm-zone-XXXXXX";
     FILE *file = fdopen(mkstemp(path), "w");
@@ -479,12 +479,12 @@ TEST(test_content)
     assert_int_equal(content.outside, 1);
     assert_int_equal(content.name_count, 3);
     assert_true(hm_bytes_equal(content.names[0].name, hm_bytes_of_text("@")));
-    assert_true(hm_dns_own_read(content.names[0].records, &arena, &own));
+    assert_true(hm_dns_static_read(content.names[0].records, &arena, &own));
     assert_int_equal(own.sets[0].count, 2);
     assert_int_equal(own.sets[0].rdata[0].data[1], 10);
-    assert_int_equal(own.sets[0].ttl, HM_DNS_OWN_TTL_MAX);
+    assert_int_equal(own.sets[0].ttl, HM_DNS_STATIC_TTL_MAX);
     assert_true(hm_bytes_equal(content.names[1].name, hm_bytes_of_text("\\@")));
-    assert_true(hm_dns_own_read(content.names[2].records, &arena, &own));
+    assert_true(hm_dns_static_read(content.names[2].records, &arena, &own));
     assert_int_equal(own.sets[0].count, 2); /* one was there twice */
     assert_int_equal(own.sets[0].ttl, 30);
     hm_buf_fini(&found);

@@ -142,10 +142,11 @@ TEST(test_servers_delay_no_settings)
 static void ask_to_forget(struct running *running, const char *zone, bool now, const char *answer)
 {
     struct hm_buf body = {0};
-    hm_dns_forget_ask_write(
-        &(struct hm_dns_forget_ask){.zone = hm_bytes_of_text(zone), .now = now, .timeout_ms = 4000},
-        &body);
-    ask_role(running, HM_DNS_ASK_FORGET, &body);
+    hm_dns_zone_operation_write(&(struct hm_dns_zone_operation){.zone = hm_bytes_of_text(zone),
+                                                                .now = now,
+                                                                .timeout_ms = 4000},
+                                &body);
+    ask_role(running, HM_DNS_REQUEST_FORGET, &body);
     hm_put_u8(&running->ctx.answer, 0);
     const char *said = (const char *)running->ctx.answer.data;
     if (answer ? !strstr(said, answer) : said[0] != '\0') {
@@ -156,8 +157,8 @@ static void ask_to_forget(struct running *running, const char *zone, bool now, c
 static void ask_zones(struct running *running, const char *after)
 {
     struct hm_buf body = {0};
-    hm_dns_zones_ask_write(&(struct hm_dns_zones_ask){hm_bytes_of_text(after)}, &body);
-    ask_role(running, HM_DNS_ASK_ZONES, &body);
+    hm_dns_zones_request_write(&(struct hm_dns_zones_request){hm_bytes_of_text(after)}, &body);
+    ask_role(running, HM_DNS_REQUEST_ZONES, &body);
 }
 
 static void expect_answer(struct running *running, const char *answer)
@@ -416,7 +417,7 @@ TEST(test_messages_are_those_of_release_1)
         hm_buf_fini(&changed);
         hm_arena_clear(&arena);
     }
-    struct hm_dns_forget_ask forget;
+    struct hm_dns_zone_operation forget;
     hm_buf_clear(&out);
     hm_buf_append(&out,
                   "\x06"
@@ -424,7 +425,7 @@ TEST(test_messages_are_those_of_release_1)
                   "\x01"
                   "\xa0\x1f",
                   10);
-    assert_true(hm_dns_forget_ask_read(hm_buf_view(&out), NULL, &forget));
+    assert_true(hm_dns_zone_operation_read(hm_buf_view(&out), NULL, &forget));
     assert_true(forget.now && forget.timeout_ms == 4000 && forget.zone.size == 6);
     hm_buf_fini(&out);
     hm_arena_fini(&arena);

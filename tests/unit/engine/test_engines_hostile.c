@@ -32,9 +32,9 @@ static uint64_t number(void)
     return below(20) ? below(12) : UINT64_MAX - below(3);
 }
 
-static struct hm_place place(void)
+static struct hm_feed_position place(void)
 {
-    return (struct hm_place){below(30) ? below(3) : number(), number()};
+    return (struct hm_feed_position){below(30) ? below(3) : number(), number()};
 }
 
 static hm_ms pass(hm_ms now)
@@ -135,7 +135,7 @@ TEST(test_feed)
             while (hm_outbox_pop(&feed.outbox, &effect)) {
             }
             if (below(2000) == 0 || i == 10) {
-                hm_feed_start(&feed, (struct hm_place){below(3), below(12)});
+                hm_feed_start(&feed, (struct hm_feed_position){below(3), below(12)});
             } else if (below(500) == 0) {
                 hm_feed_set_neighbours(&feed, peers + below(2), 1 + below(3));
             }
@@ -149,7 +149,7 @@ TEST(test_a_feed_does_not_begin_at_the_end_of_the_numbers)
 {
     struct hm_feed feed;
     hm_feed_init(&feed, &(struct hm_feed_config){.ring_events = 16}, 1);
-    hm_feed_start(&feed, (struct hm_place){.epoch = 1, .position = UINT64_MAX});
+    hm_feed_start(&feed, (struct hm_feed_position){.epoch = 1, .position = UINT64_MAX});
     assert_true(feed.first_held > feed.place.position);
     hm_feed_fini(&feed);
 }
@@ -164,12 +164,12 @@ TEST(test_partial_view)
         struct hm_peer one = peer_of(below(PEERS));
         struct hm_peer other = peer_of(below(PEERS));
         struct hm_member members[2] = {{.id = one.id}, {.id = peer_of(below(PEERS)).id}};
-        struct hm_message tell = {.kind = HM_MSG_slice_tell,
-                                  .slice_tell = {.ring = (uint8_t)below(9),
-                                                 .forward = below(2),
-                                                 .position = slice.position + below(3),
-                                                 .members = members,
-                                                 .members_count = (uint32_t)below(3)}};
+        struct hm_message tell = {.kind = HM_MSG_neighbors_reply,
+                                  .neighbors_reply = {.ring = (uint8_t)below(9),
+                                                      .forward = below(2),
+                                                      .position = slice.position + below(3),
+                                                      .members = members,
+                                                      .members_count = (uint32_t)below(3)}};
         now = pass(now);
         switch (below(60) ? 1 + below(5) : 0) {
         case 0:

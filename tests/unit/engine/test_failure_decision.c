@@ -12,8 +12,8 @@
 struct world {
     struct hm_failure_decision verdict;
     hm_ms now;
-    unsigned asked[NODES][NODES]; /* who was asked about whom, how often */
-    bool left[NODES];             /* no members any more */
+    unsigned requested[NODES][NODES]; /* who was asked about whom, how often */
+    bool left[NODES];                 /* no members any more */
 };
 
 static struct hm_peer peer_of(size_t number)
@@ -90,7 +90,7 @@ static void note_asked(struct world *world)
         struct hm_message message;
         assert_int_equal(hm_message_decode_only(effect.message, HM_MSG_suspect, &arena, &message),
                          HM_OK);
-        world->asked[number_of(&message.suspect.target)][number_of(&effect.peer.id)]++;
+        world->requested[number_of(&message.suspect.target)][number_of(&effect.peer.id)]++;
         hm_arena_fini(&arena);
     }
 }
@@ -134,7 +134,7 @@ TEST(test_six_of_eight_remove, begin, end)
     struct world *world = *given;
     doubt(world, 19, 20);
     for (size_t i = 12; i < 19; i++) {
-        assert_int_equal(world->asked[20][i], 1);
+        assert_int_equal(world->requested[20][i], 1);
     }
     for (size_t i = 12; i < 17; i++) {
         report(world, i, 20, true);
@@ -161,14 +161,14 @@ TEST(test_an_unresponsive_observer_is_checked_and_replaced, begin, end)
         doubt(world, i, 20); /* all but 18 say that they look */
     }
     pass(world, 350);
-    assert_int_equal(world->asked[18][17], 0);
+    assert_int_equal(world->requested[18][17], 0);
     pass(world, 100);
-    assert_int_equal(world->asked[18][17], 1);
+    assert_int_equal(world->requested[18][17], 1);
     for (size_t i = 10; i < 18; i++) {
         doubt(world, i, 18); /* it answers nobody else either */
     }
     pass(world, 400);
-    assert_int_equal(world->asked[20][11], 1); /* the next before them looks in its place */
+    assert_int_equal(world->requested[20][11], 1); /* the next before them looks in its place */
 }
 
 TEST(test_one_found_alive_by_some_is_soon_forgotten, begin, end)
@@ -250,14 +250,14 @@ TEST(test_an_observer_that_saw_the_node_alive_is_queried_again, begin, end)
         pass(world, 1000);
     }
     assert_int_equal(gone(world), 0);
-    unsigned before = world->asked[20][12];
+    unsigned before = world->requested[20][12];
     for (int i = 0; i < 2; i++) {
         for (size_t from = 15; from < 20; from++) {
             report(world, from, 20, true);
         }
         pass(world, 1000);
     }
-    assert_int_equal(world->asked[20][12], before + 1);
+    assert_int_equal(world->requested[20][12], before + 1);
     report(world, 12, 20, true);
     assert_int_equal(gone(world), 1);
 }

@@ -75,7 +75,7 @@ static struct world *found(uint64_t seed, uint32_t loss_permille, uint32_t ring_
                          .feed = FEED_STATE, .ring_events = ring_events, .source = i < SOURCES},
                      hm_random_u64(&world->net.random));
         hm_feed_set_neighbours(&node->feed, node->peers, node->peer_count);
-        hm_feed_start(&node->feed, (struct hm_place){1, 0});
+        hm_feed_start(&node->feed, (struct hm_feed_position){1, 0});
     }
     hm_rings_fini(&rings);
     return world;
@@ -133,7 +133,7 @@ static void deliver(struct world *world)
             continue;
         }
         if (message.kind == HM_MSG_ping) {
-            hm_feed_peer_place(&node->feed, world->net.now, &peer, message.ping.state);
+            hm_feed_note_peer_position(&node->feed, world->net.now, &peer, message.ping.state);
         } else {
             hm_feed_input(&node->feed, world->net.now, &peer, &message);
         }
@@ -147,7 +147,7 @@ static void ping(struct world *world, size_t i)
     struct node *node = &world->nodes[i];
     struct hm_message message = {.kind = HM_MSG_ping};
     struct hm_buf buf = {0};
-    message.ping.state = hm_feed_place(&node->feed);
+    message.ping.state = hm_feed_current_position(&node->feed);
     hm_message_encode(&buf, &message);
     net_send(&world->net, i,
              net_node(&node->peers[hm_random_below(&world->net.random, node->peer_count)].id),
@@ -212,7 +212,7 @@ static void expect_all_at(const struct world *world, uint64_t epoch, uint64_t po
 {
     for (size_t i = 0; i < NODES; i++) {
         if (!world->nodes[i].dead) {
-            struct hm_place place = hm_feed_place(&world->nodes[i].feed);
+            struct hm_feed_position place = hm_feed_current_position(&world->nodes[i].feed);
             assert_int_equal(place.epoch, epoch);
             assert_int_equal(place.position, position);
             assert_true(i < SOURCES || world->nodes[i].applied == position);
@@ -272,24 +272,24 @@ TEST(test_a_long_range_is_announced)
     struct hm_peer peers[] = {net_peer(1), net_peer(2)};
     struct hm_event events[20];
     struct hm_message message = {.kind = HM_MSG_feed_range};
-    bool told = false;
+    bool reported = false;
     for (uint64_t i = 0; i < 20; i++) {
         events[i] = event_at(1, i + 1);
     }
     message.feed_range = (struct hm_feed_range){FEED_STATE, {1, 0}, events, 20, {1, 20}};
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE}, 1);
     hm_feed_set_neighbours(&feed, peers, 2);
-    hm_feed_start(&feed, (struct hm_place){1, 0});
+    hm_feed_start(&feed, (struct hm_feed_position){1, 0});
     assert_int_equal(hm_feed_input(&feed, 1, &peers[0], &message), HM_OK);
     while (hm_outbox_pop(&feed.outbox, &effect)) {
         if (effect.kind == HM_EFFECT_SEND) {
-            assert_false(told);
+            assert_false(reported);
             assert_int_equal(effect.message.data[0], HM_MSG_feed_news);
             assert_true(hm_id_equal(&effect.peer.id, &peers[1].id));
-            told = true;
+            reported = true;
         }
     }
-    assert_true(told);
+    assert_true(reported);
     hm_feed_fini(&feed);
 }
 
@@ -303,7 +303,7 @@ TEST(test_too_far_behind)
     run(world, 3000);
     assert_int_equal(node->behind, 1);
     assert_int_equal(node->applied, 0);
-    hm_feed_start(&node->feed, (struct hm_place){1, 90}); /* as a digest would */
+    hm_feed_start(&node->feed, (struct hm_feed_position){1, 90}); /* as a digest would */
     node->applied = 90;
     run(world, 3000);
     expect_all_at(world, 1, 100);
@@ -320,12 +320,12 @@ TEST(test_a_lagging_node_skips_ahead)
     struct hm_effect effect;
     struct hm_peer peer = net_peer(1);
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_MEMBERS, .leap = 100}, 1);
-    hm_feed_start(&feed, (struct hm_place){1, 50});
-    hm_feed_peer_place(&feed, 0, &peer, (struct hm_place){1, 150});
+    hm_feed_start(&feed, (struct hm_feed_position){1, 50});
+    hm_feed_note_peer_position(&feed, 0, &peer, (struct hm_feed_position){1, 150});
     hm_feed_tick(&feed, 1000);
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.kind, HM_EFFECT_SEND);
-    hm_feed_peer_place(&feed, 0, &peer, (struct hm_place){1, 151});
+    hm_feed_note_peer_position(&feed, 0, &peer, (struct hm_feed_position){1, 151});
     hm_feed_tick(&feed, 2000);
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.kind, HM_EFFECT_NOTIFY);
@@ -373,12 +373,12 @@ TEST(test_a_range_brings_what_came_early)
     struct hm_message range = {.kind = HM_MSG_feed_range,
                                .feed_range = {FEED_STATE, {1, 0}, events, 3, {1, 3}}};
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE}, 1);
-    hm_feed_start(&feed, (struct hm_place){1, 0});
+    hm_feed_start(&feed, (struct hm_feed_position){1, 0});
     push(&feed, 1, 1, 2, &sent);
     push(&feed, 1, 1, 4, &sent);
     assert_int_equal(feed.early_count, 2);
     answer(&feed, 2, 1, &range, &sent);
-    assert_int_equal(hm_feed_place(&feed).position, 4);
+    assert_int_equal(hm_feed_current_position(&feed).position, 4);
     assert_int_equal(feed.early_count, 0);
     hm_feed_fini(&feed);
 }
@@ -393,7 +393,7 @@ TEST(test_one_peer_pushes_and_one_announces)
     struct hm_peer peers[] = {net_peer(1), net_peer(2), net_peer(3)};
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE}, 1);
     hm_feed_set_neighbours(&feed, peers, 3);
-    hm_feed_start(&feed, (struct hm_place){1, 0});
+    hm_feed_start(&feed, (struct hm_feed_position){1, 0});
     hm_feed_tick(&feed, 1000);
     assert_int_equal(push(&feed, 1000, 1, 1, &sent), 0);
     assert_int_equal(push(&feed, 1001, 2, 1, &sent), HM_MSG_feed_quiet);
@@ -415,7 +415,7 @@ TEST(test_one_peer_pushes_and_one_announces)
                                .feed_range = {FEED_STATE, {1, 1}, &event, 1, {1, 2}}};
     assert_int_equal(answer(&feed, 3021, 2, &range, &sent), 0);
     assert_int_equal(push(&feed, 4000, 2, 3, &sent), 0);
-    assert_true(feed.links[2].theirs == HM_FEED_TELLS);
+    assert_true(feed.links[2].theirs == HM_FEED_ANNOUNCES);
     assert_int_equal(push(&feed, 4001, 1, 3, &sent), HM_MSG_feed_quiet);
     assert_false(sent.feed_quiet.tells);
     hm_feed_fini(&feed);
@@ -445,14 +445,14 @@ TEST(test_epoch_names_its_predecessor)
     struct hm_id b = net_peer(12).id;
     struct hm_id c = net_peer(13).id;
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE}, 1);
-    hm_feed_start(&feed, (struct hm_place){1, 5});
+    hm_feed_start(&feed, (struct hm_feed_position){1, 5});
     hm_feed_set_history(&feed, &a);
     assert_int_equal(raise(&feed, 6, 2, 3, b, a), HM_STALE); /* raises another epoch than its own */
     assert_int_equal(raise(&feed, 6, 2, 2, b, c), HM_STALE);
     assert_int_equal(raise(&feed, 6, 2, 2, b, a), HM_OK);
     assert_int_equal(raise(&feed, 7, 3, 3, c, a), HM_STALE); /* we are in b now */
     assert_int_equal(raise(&feed, 7, 3, 3, c, b), HM_OK);
-    assert_int_equal(hm_feed_place(&feed).epoch, 3);
+    assert_int_equal(hm_feed_current_position(&feed).epoch, 3);
     hm_feed_fini(&feed);
 }
 
@@ -464,18 +464,18 @@ TEST(test_source_begins_at_a_snapshot)
     struct hm_peer peer = net_peer(1);
     struct hm_event event = event_at(4, 100);
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE, .source = true}, 1);
-    hm_feed_start(&feed, (struct hm_place){0, 0});
+    hm_feed_start(&feed, (struct hm_feed_position){0, 0});
     hm_feed_publish(&feed, 1, &event);
     hm_feed_publish(&feed, 1, &event); /* told again: nothing happens */
-    assert_int_equal(hm_feed_place(&feed).position, 100);
-    assert_int_equal(hm_feed_place(&feed).epoch, 4);
+    assert_int_equal(hm_feed_current_position(&feed).position, 100);
+    assert_int_equal(hm_feed_current_position(&feed).epoch, 4);
     struct hm_message message = {.kind = HM_MSG_feed_pull};
     message.feed_pull.feed = FEED_STATE;
-    message.feed_pull.after = (struct hm_place){4, 99};
+    message.feed_pull.after = (struct hm_feed_position){4, 99};
     assert_int_equal(hm_feed_input(&feed, 1, &peer, &message), HM_OK);
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.message.data[0], HM_MSG_feed_range);
-    message.feed_pull.after = (struct hm_place){4, 98};
+    message.feed_pull.after = (struct hm_feed_position){4, 98};
     assert_int_equal(hm_feed_input(&feed, 1, &peer, &message), HM_OK);
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.message.data[0], HM_MSG_feed_behind);
@@ -494,7 +494,7 @@ TEST(test_odd_input)
     message.feed_event.event = event_at(1, 6);
     assert_int_equal(hm_feed_input(&feed, 1, &peer, &message), HM_NOT_STARTED);
     assert_true(hm_feed_deadline(&feed) == HM_NEVER);
-    hm_feed_start(&feed, (struct hm_place){1, 5});
+    hm_feed_start(&feed, (struct hm_feed_position){1, 5});
     hm_feed_tick(&feed, 1); /* it saw that the other has more */
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.message.data[0], HM_MSG_feed_pull);
@@ -505,19 +505,19 @@ TEST(test_odd_input)
     assert_int_equal(hm_feed_input(&feed, 1, &peer, &message), HM_STALE);
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.notice, HM_FEED_BEHIND);
-    hm_feed_start(&feed, (struct hm_place){1, 5});
+    hm_feed_start(&feed, (struct hm_feed_position){1, 5});
     for (uint64_t position = 7; position < 1000000; position += 13) { /* far ahead: nothing grows */
         message.feed_event.event = event_at(1, position);
         hm_feed_input(&feed, 1, &peer, &message);
     }
-    assert_int_equal(hm_feed_place(&feed).position, 5);
+    assert_int_equal(hm_feed_current_position(&feed).position, 5);
     message.feed_event.event = event_at(0, 6); /* of a history that ended: hears of ours */
     assert_int_equal(hm_feed_input(&feed, 1, &peer, &message), HM_STALE);
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.message.data[0], HM_MSG_feed_range);
     message = (struct hm_message){.kind = HM_MSG_feed_pull};
     message.feed_pull.feed = FEED_STATE;
-    message.feed_pull.after = (struct hm_place){UINT64_MAX, UINT64_MAX};
+    message.feed_pull.after = (struct hm_feed_position){UINT64_MAX, UINT64_MAX};
     assert_int_equal(hm_feed_input(&feed, 1, &peer, &message), HM_STALE);
     hm_feed_fini(&feed);
 }

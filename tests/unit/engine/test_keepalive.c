@@ -257,20 +257,20 @@ struct signing {
     struct hm_peer from;
     struct hm_buf config;
     struct hm_message alive;
-    struct hm_letter letter;
+    struct hm_endorsement endorsement;
     struct hm_arena arena;
 };
 
 static void sign_next(struct signing *host, const struct hm_node_key *key)
 {
     host->alive.keepalive.call++;
-    host->letter = hm_endorsement_of_keepalive(&host->alive);
-    hm_endorsement_sign(key, &host->letter, &host->arena);
+    host->endorsement = hm_endorsement_of_keepalive(&host->alive);
+    hm_endorsement_sign(key, &host->endorsement, &host->arena);
 }
 
 static enum hm_status say_signed(struct signing *host, hm_ms now)
 {
-    return hm_lite_leases_input(&host->keeper, now, &host->from, &host->alive, &host->letter);
+    return hm_lite_leases_input(&host->keeper, now, &host->from, &host->alive, &host->endorsement);
 }
 
 static void start_signing(struct signing *host)
@@ -312,7 +312,7 @@ TEST(test_only_the_key_of_a_lite_client_withdraws_it)
                      HM_DENIED);
     sign_next(&host, &other);
     assert_int_equal(say_signed(&host, 2), HM_DENIED);
-    host.letter.signer = (struct hm_bytes){host.key.public_key, HM_PUBLIC_KEY_BYTES};
+    host.endorsement.signer = (struct hm_bytes){host.key.public_key, HM_PUBLIC_KEY_BYTES};
     assert_int_equal(say_signed(&host, 2), HM_DENIED);
     assert_false(host.keeper.entries[0].lease->withdrawn);
     sign_next(&host, &host.key);
@@ -347,7 +347,7 @@ TEST(test_a_recorded_keepalive_moves_no_lite_client)
 }
 
 /* Has the keeper adopt the device at a false address. Returns how many requests it submits. */
-static size_t adopt_falsely(struct signing *host, bool is_borrowed)
+static size_t adopt_falsely(struct signing *host, bool is_unverified)
 {
     struct hm_host_state state = {host->from.id, {1, 2}, hm_buf_view(&host->config)};
     struct hm_lite lite = host->keeper.entries[0].record;
@@ -359,7 +359,7 @@ static size_t adopt_falsely(struct signing *host, bool is_borrowed)
     hm_lite_leases_submitted(&host->keeper, 1, &lite.id, &state.version, HM_OK,
                              (struct hm_bytes){0});
     hm_lite_leases_recorded(&host->keeper, 1, &lite, &state.version);
-    hm_lite_leases_adopt(&host->keeper, 1, &state, is_borrowed ? NULL : &state.version);
+    hm_lite_leases_adopt(&host->keeper, 1, &state, is_unverified ? NULL : &state.version);
     assert_int_equal(host->keeper.entries[0].lease->lite.addr.ip[3], 66);
     (void)challenge_of(&host->keeper);
     hm_lite_leases_tick(&host->keeper, 2);
@@ -371,11 +371,11 @@ static size_t adopt_falsely(struct signing *host, bool is_borrowed)
 
 TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_an_unverified_one_is_not_committed)
 {
-    for (int is_borrowed = 0; is_borrowed < 2; is_borrowed++) {
+    for (int is_unverified = 0; is_unverified < 2; is_unverified++) {
         struct signing host;
         start_signing(&host);
         hm_lite_leases_tick(&host.keeper, 1);
-        assert_int_equal(adopt_falsely(&host, is_borrowed), !is_borrowed);
+        assert_int_equal(adopt_falsely(&host, is_unverified), !is_unverified);
         host.alive.keepalive.version.seq += 2;
         sign_next(&host, &host.key);
         assert_int_equal(say_signed(&host, 600000), HM_NAME_TAKEN); /* it may be a copy */
@@ -389,15 +389,15 @@ TEST(test_a_flood_of_signatures_starves_no_lite_client)
 {
     struct signing host;
     start_signing(&host);
-    struct hm_peer stranger = {hm_lite_id_of(&(struct hm_id){{[8] = 1}}), net_peer(LITE).addr};
+    struct hm_peer unknown_peer = {hm_lite_id_of(&(struct hm_id){{[8] = 1}}), net_peer(LITE).addr};
     struct hm_message forged = host.alive;
-    assert_int_equal(hm_lite_leases_input(&host.keeper, 1000, &stranger, &forged, NULL),
+    assert_int_equal(hm_lite_leases_input(&host.keeper, 1000, &unknown_peer, &forged, NULL),
                      HM_REPLAYED);
     forged.keepalive.challenge = challenge_of(&host.keeper);
     size_t checked = 0;
     for (size_t i = 0; i < 1000; i++) {
-        checked +=
-            hm_lite_leases_input(&host.keeper, 1000, &stranger, &forged, &host.letter) != HM_BUSY;
+        checked += hm_lite_leases_input(&host.keeper, 1000, &unknown_peer, &forged,
+                                        &host.endorsement) != HM_BUSY;
     }
     assert_int_equal(checked, 100);
     sign_next(&host, &host.key);

@@ -416,9 +416,10 @@ static struct world *found(uint64_t seed, uint32_t loss_permille)
     hm_message_encode(&world->config,
                       &(struct hm_message){.kind = HM_MSG_host_config,
                                            .host_config = {.services = &web, .services_count = 1}});
-    apply_message(world, 0,
-                  &(struct hm_message){.kind = HM_MSG_request_found,
-                                       .request_found = {.cluster = 7, .founder = member_of(0)}});
+    apply_message(
+        world, 0,
+        &(struct hm_message){.kind = HM_MSG_request_bootstrap,
+                             .request_bootstrap = {.cluster = 7, .first_member = member_of(0)}});
     for (size_t i = 1; i < KEEPERS; i++) {
         apply_message(world, i,
                       &(struct hm_message){.kind = HM_MSG_request_join,
@@ -686,7 +687,7 @@ TEST(test_chaos_ends_in_calm)
 }
 
 /* The pushes that come out, and what it was told last. */
-static size_t pushes_of(struct hm_lite_leases *keeper, struct hm_keepalive_reply *told)
+static size_t pushes_of(struct hm_lite_leases *keeper, struct hm_keepalive_reply *reported)
 {
     struct hm_effect effect;
     size_t pushes = 0;
@@ -696,7 +697,8 @@ static size_t pushes_of(struct hm_lite_leases *keeper, struct hm_keepalive_reply
         if (effect.kind != HM_EFFECT_NOTIFY) {
             assert_int_equal(hm_message_decode_first(effect.message, &arena, &message), HM_OK);
             pushes += message.kind == HM_MSG_push;
-            *told = message.kind == HM_MSG_keepalive_reply ? message.keepalive_reply : *told;
+            *reported =
+                message.kind == HM_MSG_keepalive_reply ? message.keepalive_reply : *reported;
         }
         hm_arena_fini(&arena);
     }
@@ -713,17 +715,17 @@ static struct hm_version version_told(void *context, const struct hm_id *id)
 static enum hm_status keep_new(struct hm_lite_leases *keeper, size_t number)
 {
     HM_LOCAL(hm_buf, config);
-    struct hm_keepalive_reply told = {0};
+    struct hm_keepalive_reply reported = {0};
     struct hm_peer from = net_peer(number);
     hm_message_encode(&config, &HM_MSG(host_config));
     struct hm_message alive =
         HM_MSG(keepalive, .call = 1, .name = hm_name_of("cam"), .version = {2, 2},
                .lease_ms = LEASE_MS, .config = hm_buf_view(&config));
     (void)!hm_lite_leases_input(keeper, 1, &from, &alive, NULL);
-    (void)pushes_of(keeper, &told);
-    alive.keepalive.challenge = told.challenge;
+    (void)pushes_of(keeper, &reported);
+    alive.keepalive.challenge = reported.challenge;
     enum hm_status status = hm_lite_leases_input(keeper, 1, &from, &alive, NULL);
-    (void)pushes_of(keeper, &told);
+    (void)pushes_of(keeper, &reported);
     return status;
 }
 
@@ -752,7 +754,7 @@ static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
 {
     struct hm_lite_leases keeper;
     struct hm_version known = {0};
-    struct hm_keepalive_reply told = {0};
+    struct hm_keepalive_reply reported = {0};
     struct hm_buf config = {0};
     struct hm_peer self = net_peer(0);
     struct hm_peer from = net_peer(KEEPERS);
@@ -767,16 +769,16 @@ static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
                                              .lease_ms = LEASE_MS,
                                              .config = hm_buf_view(&config)}};
     assert_int_equal(hm_lite_leases_input(&keeper, 1, &from, &alive, NULL), HM_REPLAYED);
-    assert_int_equal(pushes_of(&keeper, &told), 0);
-    alive.keepalive.challenge = told.challenge;
+    assert_int_equal(pushes_of(&keeper, &reported), 0);
+    alive.keepalive.challenge = reported.challenge;
     assert_int_equal(hm_lite_leases_input(&keeper, 2, &from, &alive, NULL), HM_OK);
-    assert_int_equal(pushes_of(&keeper, &told), 1);
+    assert_int_equal(pushes_of(&keeper, &reported), 1);
     known = (struct hm_version){2, 2};
     hm_lite_leases_recorded(&keeper, 3, &record, recorded);
-    assert_int_equal(pushes_of(&keeper, &told), 0);
+    assert_int_equal(pushes_of(&keeper, &reported), 0);
     known = (struct hm_version){0};
     hm_lite_leases_gone(&keeper, 4, &from.id, withdrew);
-    size_t pushes = pushes_of(&keeper, &told);
+    size_t pushes = pushes_of(&keeper, &reported);
     hm_lite_leases_fini(&keeper);
     hm_buf_fini(&config);
     return pushes;
@@ -798,7 +800,7 @@ TEST(test_the_end_of_an_earlier_life_is_answered)
 TEST(test_what_was_pushed_before_a_fall_ends)
 {
     struct hm_lite_leases keeper;
-    struct hm_keepalive_reply told = {0};
+    struct hm_keepalive_reply reported = {0};
     struct hm_buf config = {0};
     struct hm_address own = {.addr = net_peer(KEEPERS).addr};
     struct hm_peer self = net_peer(0);
@@ -822,10 +824,10 @@ TEST(test_what_was_pushed_before_a_fall_ends)
                                              .lease_ms = LEASE_MS,
                                              .config = hm_buf_view(&config)}};
     assert_int_equal(hm_lite_leases_input(&keeper, 3, &from, &alive, NULL), HM_REPLAYED);
-    (void)pushes_of(&keeper, &told);
-    alive.keepalive.challenge = told.challenge;
+    (void)pushes_of(&keeper, &reported);
+    alive.keepalive.challenge = reported.challenge;
     assert_int_equal(hm_lite_leases_input(&keeper, 3, &from, &alive, NULL), HM_STALE);
-    (void)pushes_of(&keeper, &told);
+    (void)pushes_of(&keeper, &reported);
     hm_lite_leases_tick(&keeper, LEASE_MS + 1);
     struct hm_effect effect;
     struct hm_message message = {0};

@@ -23,9 +23,9 @@ struct world {
     hm_ms now;
     size_t lost; /* said so often */
     size_t asks;
-    bool silent;            /* neighbours do not answer */
-    struct hm_message told; /* what waits then */
-    struct hm_peer teller;
+    bool silent;                /* neighbours do not answer */
+    struct hm_message reported; /* what waits then */
+    struct hm_peer reporter;
     struct hm_member members[HM_RINGS_DEPTH];
 };
 
@@ -113,7 +113,7 @@ static void change(struct world *world, uint32_t i)
 
 /* The neighbour answers as its rings are now. */
 static void answer(struct world *world, const struct hm_peer *neighbour,
-                   const struct hm_slice_ask *ask)
+                   const struct hm_neighbors_query *ask)
 {
     uint32_t beyond[HM_RINGS_DEPTH];
     size_t count = hm_rings_beside(&world->rings, ask->ring, &neighbour->id, ask->forward, beyond,
@@ -123,14 +123,14 @@ static void answer(struct world *world, const struct hm_peer *neighbour,
         world->members[i].id = world->all[beyond[i]].id;
         world->members[i].addr = world->all[beyond[i]].addr;
     }
-    world->teller = *neighbour;
-    world->told = (struct hm_message){.kind = HM_MSG_slice_tell};
-    world->told.slice_tell = (struct hm_slice_tell){.ring = ask->ring,
-                                                    .forward = ask->forward,
-                                                    .position = world->position,
-                                                    .members = world->members,
-                                                    .members_count = (uint32_t)count};
-    hm_partial_view_input(&world->slice, world->now, &world->teller, &world->told);
+    world->reporter = *neighbour;
+    world->reported = (struct hm_message){.kind = HM_MSG_neighbors_reply};
+    world->reported.neighbors_reply = (struct hm_neighbors_reply){.ring = ask->ring,
+                                                                  .forward = ask->forward,
+                                                                  .position = world->position,
+                                                                  .members = world->members,
+                                                                  .members_count = (uint32_t)count};
+    hm_partial_view_input(&world->slice, world->now, &world->reporter, &world->reported);
 }
 
 static void tick(struct world *world)
@@ -147,10 +147,10 @@ static void tick(struct world *world)
             continue;
         }
         world->asks++;
-        assert_int_equal(hm_message_decode_only(effect.message, HM_MSG_slice_ask, &arena, &ask),
-                         HM_OK);
+        assert_int_equal(
+            hm_message_decode_only(effect.message, HM_MSG_neighbors_query, &arena, &ask), HM_OK);
         struct hm_peer neighbour = effect.peer;
-        struct hm_slice_ask question = ask.slice_ask;
+        struct hm_neighbors_query question = ask.neighbors_query;
         if (!world->silent) {
             answer(world, &neighbour, &question);
         }
@@ -224,12 +224,12 @@ TEST(test_answers_from_the_future_wait)
     hm_rings_beside(&world->rings, 1, &ahead[1].id, true, beyond, HM_RINGS_DEPTH);
     /* The one beyond leaves, which the teller knows and we do not: it tells of the next. */
     struct hm_member member = {.id = world->all[beyond[1]].id, .addr = world->all[beyond[1]].addr};
-    struct hm_message tell = {.kind = HM_MSG_slice_tell,
-                              .slice_tell = {.ring = 1,
-                                             .forward = true,
-                                             .position = world->position + 1,
-                                             .members = &member,
-                                             .members_count = 1}};
+    struct hm_message tell = {.kind = HM_MSG_neighbors_reply,
+                              .neighbors_reply = {.ring = 1,
+                                                  .forward = true,
+                                                  .position = world->position + 1,
+                                                  .members = &member,
+                                                  .members_count = 1}};
     assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
     assert_false(check(world));
     assert_true(hm_partial_view_holds(&world->slice, &member.id));
@@ -239,11 +239,11 @@ TEST(test_answers_from_the_future_wait)
     assert_int_equal(hm_partial_view_beside(&world->slice, 1, true, now), 2);
     /* What is older than what we know, or comes from somebody else, is of no use. */
     hm_partial_view_leave(&world->slice, world->now, &member.id);
-    tell.slice_tell.position = world->position - 1;
+    tell.neighbors_reply.position = world->position - 1;
     assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
-    tell.slice_tell.position = world->position;
+    tell.neighbors_reply.position = world->position;
     assert_false(hm_partial_view_input(&world->slice, world->now, &world->all[SELF], &tell));
-    tell.slice_tell.ring = RINGS;
+    tell.neighbors_reply.ring = RINGS;
     assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
     /* An epoch's event comes by both feeds. */
     assert_false(hm_partial_view_reach(&world->slice, world->now, world->position - 1));

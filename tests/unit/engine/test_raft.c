@@ -352,8 +352,10 @@ TEST(test_a_leader_without_what_is_committed_is_deposed)
     hm_raft_free(raft);
 }
 
-/* How many messages does the follower send for this append? `told` counts HM_RAFT_CONTRADICTED. */
-static unsigned answers(struct hm_raft *raft, hm_ms now, struct hm_append append, unsigned *told)
+/* How many messages does the follower send for this append? `reported` counts HM_RAFT_CONTRADICTED.
+ */
+static unsigned answers(struct hm_raft *raft, hm_ms now, struct hm_append append,
+                        unsigned *reported)
 {
     struct hm_effect effect;
     unsigned sent = 0;
@@ -361,7 +363,7 @@ static unsigned answers(struct hm_raft *raft, hm_ms now, struct hm_append append
                          &(struct hm_message){.kind = HM_MSG_append, .append = append});
     while (hm_raft_output(raft, &effect)) {
         sent += effect.kind == HM_EFFECT_SEND;
-        *told += effect.kind == HM_EFFECT_NOTIFY && effect.notice == HM_RAFT_CONTRADICTED;
+        *reported += effect.kind == HM_EFFECT_NOTIFY && effect.notice == HM_RAFT_CONTRADICTED;
         if (effect.kind == HM_EFFECT_PERSIST) {
             hm_raft_durable(raft, now, effect.number);
         }
@@ -384,17 +386,17 @@ TEST(test_a_leader_with_another_history_gets_no_quorum_from_this_node)
                               .entries = &entry,
                               .entries_count = 1};
     struct hm_append other = {.term = 5, .prev_index = 2, .prev_term = 5, .commit = 2, .round = 1};
-    unsigned told = 0;
+    unsigned reported = 0;
     assert_int_equal(hm_raft_bootstrap_with(raft, 0, 0, voters, 3), HM_OK);
-    assert_true(answers(raft, 1, first, &told) > 0);
-    assert_int_equal(answers(raft, 2, other, &told), 0);
-    assert_int_equal(answers(raft, 2000, (struct hm_append){.term = 5, .round = 2}, &told), 0);
+    assert_true(answers(raft, 1, first, &reported) > 0);
+    assert_int_equal(answers(raft, 2, other, &reported), 0);
+    assert_int_equal(answers(raft, 2000, (struct hm_append){.term = 5, .round = 2}, &reported), 0);
     assert_false(hm_raft_has_quorum(raft, 2000));
     other.term = 6; /* each leader has its time to step down */
-    assert_int_equal(answers(raft, 3000, other, &told), 0);
-    assert_int_equal(told, 0);
-    assert_int_equal(answers(raft, 6000, other, &told), 0);
-    assert_int_equal(told, 1);
+    assert_int_equal(answers(raft, 3000, other, &reported), 0);
+    assert_int_equal(reported, 0);
+    assert_int_equal(answers(raft, 6000, other, &reported), 0);
+    assert_int_equal(reported, 1);
     hm_raft_free(raft);
 }
 

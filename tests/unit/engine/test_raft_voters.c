@@ -133,9 +133,9 @@ TEST(test_all_sequences_of_changes)
     static struct configuration all[81];
     unsigned queue[81];
     unsigned queued = 0;
-    struct hm_voter founder = voter(0, true);
-    unsigned first = number_of(&founder, 1);
-    all[first] = (struct configuration){.seen = true, .voters = {founder}, .count = 1};
+    struct hm_voter first_member = voter(0, true);
+    unsigned first = number_of(&first_member, 1);
+    all[first] = (struct configuration){.seen = true, .voters = {first_member}, .count = 1};
     queue[queued++] = first;
     unsigned steps = 0;
     for (unsigned done = 0; done < queued; done++) {
@@ -172,11 +172,11 @@ TEST(test_what_changes_refuse)
     struct hm_voter voters[HM_RAFT_VOTERS_MAX] = {voter(0, true)};
     uint32_t count = 1;
     struct hm_peer nobody = {{{0}}, {0}};
-    struct hm_peer founder = {.id = voters[0].id};
+    struct hm_peer first_member = {.id = voters[0].id};
     assert_int_equal(raft_voters_add(voters, &count, &nobody), HM_BAD_ARGUMENT);
-    assert_int_equal(raft_voters_add(voters, &count, &founder), HM_EXISTS);
-    assert_int_equal(raft_voters_promote(voters, &count, &founder), HM_EXISTS);
-    assert_int_equal(raft_voters_remove(voters, &count, &founder), HM_BAD_ARGUMENT);
+    assert_int_equal(raft_voters_add(voters, &count, &first_member), HM_EXISTS);
+    assert_int_equal(raft_voters_promote(voters, &count, &first_member), HM_EXISTS);
+    assert_int_equal(raft_voters_remove(voters, &count, &first_member), HM_BAD_ARGUMENT);
     while (count < HM_RAFT_VOTERS_MAX) {
         struct hm_peer more = {.id = voter(count, false).id};
         assert_int_equal(raft_voters_promote(voters, &count, &more), HM_NOT_FOUND);

@@ -26,7 +26,7 @@ struct table {
     struct row *rows;
     size_t count;
     struct hm_index by_id;
-    struct hm_reconcile_part parts[HM_RECONCILE_PARTS];
+    struct hm_reconcile_bucket parts[HM_RECONCILE_BUCKETS];
 };
 
 struct consumer {
@@ -109,7 +109,7 @@ static void write_config(void *context, const struct hm_id *id, struct hm_buf *o
     hm_buf_append(out, row->config.data, row->config.size);
 }
 
-static const struct hm_reconcile_part *parts(void *context)
+static const struct hm_reconcile_bucket *parts(void *context)
 {
     return ((struct table *)context)->parts;
 }
@@ -118,7 +118,7 @@ static void open_consumer(struct consumer *consumer, uint64_t seed)
 {
     hm_reconcile_init(&consumer->reconcile,
                       &(struct hm_reconcile_hosts){.context = &consumer->table,
-                                                   .take = take,
+                                                   .deliver = take,
                                                    .find = find,
                                                    .next = next,
                                                    .config = write_config,
@@ -465,7 +465,7 @@ TEST(test_removed_host_is_forgotten_everywhere)
     for (size_t i = 0; i < CONSUMERS; i++) {
         assert_int_equal(seq_of(&world->consumers[i], &id), 0);
         size_t known = 0;
-        for (size_t part = 0; part < HM_RECONCILE_PARTS; part++) {
+        for (size_t part = 0; part < HM_RECONCILE_BUCKETS; part++) {
             known += world->consumers[i].table.parts[part].count;
         }
         assert_int_equal(known, 1);
@@ -543,17 +543,17 @@ TEST(test_push_to_roles)
     struct hm_message message = {.kind = HM_MSG_pushed};
     message.pushed.host = own.host;
     message.pushed.version = own.version;
-    struct hm_peer stranger = net_peer(9);
-    assert_int_equal(hm_push_input(&push, 2, &stranger, &message), HM_STALE);
+    struct hm_peer unknown_peer = net_peer(9);
+    assert_int_equal(hm_push_input(&push, 2, &unknown_peer, &message), HM_STALE);
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(hm_push_input(&push, 2, &peers[i], &message), HM_OK);
     }
     assert_false(hm_outbox_pop(&push.outbox, &effect));
     assert_true(hm_push_deadline(&push) == HM_NEVER);
-    hm_push_pulled(&push, 3, &stranger, (struct hm_version){0, 0});
+    hm_push_pulled(&push, 3, &unknown_peer, (struct hm_version){0, 0});
     assert_true(hm_outbox_pop(&push.outbox, &effect));
     assert_int_equal(effect.message.data[0], HM_MSG_push);
-    assert_true(hm_id_equal(&effect.peer.id, &stranger.id));
+    assert_true(hm_id_equal(&effect.peer.id, &unknown_peer.id));
     hm_push_fini(&push);
 }
 

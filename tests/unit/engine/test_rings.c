@@ -23,7 +23,7 @@ static void invent(struct world *world, struct hm_random *random, size_t i)
 {
     world->all[i] = hm_random_id(random);
     for (uint32_t ring = 0; ring < RINGS; ring++) {
-        world->place[ring][i] = hm_ring_place(ring, hm_ring_hash(&world->all[i]));
+        world->place[ring][i] = hm_ring_position(ring, hm_ring_hash(&world->all[i]));
     }
 }
 

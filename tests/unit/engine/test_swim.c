@@ -692,23 +692,23 @@ TEST(test_odd_input)
 {
     struct hm_swim swim;
     struct hm_peer subject = net_peer(1);
-    struct hm_peer stranger = net_peer(2);
+    struct hm_peer unknown_peer = net_peer(2);
     struct hm_effect effect;
     hm_swim_init(&swim, &(struct hm_swim_config){.self = net_peer(0), .incarnation = BOOT(3)}, 1);
     hm_swim_watch(&swim, 1, &subject, 1);
     struct hm_message message = {.kind = HM_MSG_suspect};
-    message.suspect.target = stranger.id;
-    assert_int_equal(hm_swim_input(&swim, 1, &stranger, &message), HM_NOT_FOUND);
+    message.suspect.target = unknown_peer.id;
+    assert_int_equal(hm_swim_input(&swim, 1, &unknown_peer, &message), HM_NOT_FOUND);
     message = (struct hm_message){.kind = HM_MSG_ack};
     assert_int_equal(hm_swim_input(&swim, 1, &subject, &message), HM_STALE);
     message = (struct hm_message){.kind = HM_MSG_stopping};
-    assert_int_equal(hm_swim_input(&swim, 1, &stranger, &message), HM_NOT_FOUND);
+    assert_int_equal(hm_swim_input(&swim, 1, &unknown_peer, &message), HM_NOT_FOUND);
     message = (struct hm_message){.kind = HM_MSG_feed_quiet};
     assert_int_equal(hm_swim_input(&swim, 1, &subject, &message), HM_BAD_ARGUMENT);
     message = (struct hm_message){.kind = HM_MSG_suspect}; /* of a boot that never was */
     message.suspect.target = net_peer(0).id;
     message.suspect.incarnation = UINT64_MAX;
-    assert_int_equal(hm_swim_input(&swim, 1, &stranger, &message), HM_STALE);
+    assert_int_equal(hm_swim_input(&swim, 1, &unknown_peer, &message), HM_STALE);
     assert_true(hm_swim_incarnation(&swim, &message.suspect.target) == BOOT(3));
     hm_swim_inquire(&swim, 1, &(struct hm_suspect){.target = net_peer(0).id}); /* of itself, */
     hm_swim_inquire(&swim, 1, &(struct hm_suspect){.target = net_peer(5).id}); /* and nowhere */
@@ -720,11 +720,11 @@ TEST(test_odd_input)
     message.probe_request.target_addr = subject.addr;
     for (unsigned i = 0; i < 8; i++) {
         bool fits = i < 4;
-        assert_int_equal(hm_swim_input(&swim, 1, &stranger, &message), fits ? HM_OK : HM_FULL);
+        assert_int_equal(hm_swim_input(&swim, 1, &unknown_peer, &message), fits ? HM_OK : HM_FULL);
     }
     for (size_t i = 2; i < 60; i++) {
-        struct hm_peer asker = net_peer(i);
-        hm_swim_input(&swim, 1, &asker, &message);
+        struct hm_peer requester = net_peer(i);
+        hm_swim_input(&swim, 1, &requester, &message);
     }
     assert_int_equal(swim.indirect_count, HM_SWIM_INDIRECT_MAX);
     for (hm_ms now = 1; now < 1000; now += 10) {
@@ -741,7 +741,7 @@ TEST(test_log_positions_propagate)
     struct hm_effect effect;
     HM_LOCAL(hm_arena, arena);
     hm_swim_init(&swim, &(struct hm_swim_config){.self = net_peer(0), .incarnation = BOOT(3)}, 1);
-    hm_swim_set_places(&swim, (struct hm_place){1, 5}, (struct hm_place){1, 9});
+    hm_swim_set_positions(&swim, (struct hm_feed_position){1, 5}, (struct hm_feed_position){1, 9});
     struct hm_message message = {.kind = HM_MSG_ping};
     message.ping.nonce = 77;
     assert_int_equal(hm_swim_input(&swim, 1, &peer, &message), HM_OK);
@@ -788,10 +788,10 @@ TEST(test_brief_to_those_who_know_us)
         assert_int_equal(ack.kind, HM_MSG_ack);
     }
     /* A request by somebody else brings us to one that may never have heard of us. */
-    struct hm_peer asker = net_peer(2);
+    struct hm_peer requester = net_peer(2);
     struct hm_message request = {.kind = HM_MSG_probe_request};
     request.probe_request = (struct hm_probe_request){1, peer.id, peer.addr};
-    assert_int_equal(hm_swim_input(&swim, 20000, &asker, &request), HM_OK);
+    assert_int_equal(hm_swim_input(&swim, 20000, &requester, &request), HM_OK);
     assert_false(next_sent(&swim, &arena, &ping).brief);
     assert_int_equal(ping.ping.wants, 2);
     hm_swim_fini(&swim);

@@ -23,7 +23,7 @@ struct row {
     bool last_here;
     bool free;
     const char *links[LIST_MAX];
-    enum hm_own_kind kind;
+    enum hm_address_source kind;
     const char *want;
 };
 
@@ -32,29 +32,34 @@ static const struct row rows[] = {
      .route4 = "10.0.0.5",
      .route6 = "2001:db8::5",
      .links = {"10.0.0.5/24", "2001:db8::5/64"},
-     .kind = HM_OWN_ROUTE4,
+     .kind = HM_ADDRESS_SOURCE_ROUTE4,
      .want = "10.0.0.5"},
-    {.what = "only IPv6", .route6 = "2001:db8::5", .kind = HM_OWN_ROUTE6, .want = "2001:db8::5"},
+    {.what = "only IPv6",
+     .route6 = "2001:db8::5",
+     .kind = HM_ADDRESS_SOURCE_ROUTE6,
+     .want = "2001:db8::5"},
     {.what = "a first start before DHCP answers, alone",
-     .kind = HM_OWN_LOOPBACK,
+     .kind = HM_ADDRESS_SOURCE_LOOPBACK,
      .want = "127.0.0.1"},
-    {.what = "the same with others to join", .joins = true, .kind = HM_OWN_NONE},
-    {.what = "a later start before DHCP answers", .last = "10.0.0.5", .kind = HM_OWN_NONE},
+    {.what = "the same with others to join", .joins = true, .kind = HM_ADDRESS_SOURCE_NONE},
+    {.what = "a later start before DHCP answers",
+     .last = "10.0.0.5",
+     .kind = HM_ADDRESS_SOURCE_NONE},
     {.what = "the same with the bridge of containers",
      .last = "10.0.0.5",
      .links = {"172.17.0.1/16 spare"},
-     .kind = HM_OWN_NONE},
+     .kind = HM_ADDRESS_SOURCE_NONE},
     {.what = "the same where IPv6 is faster",
      .last = "10.0.0.5",
      .route6 = "2001:db8::5",
-     .kind = HM_OWN_NONE},
+     .kind = HM_ADDRESS_SOURCE_NONE},
     {.what = "IPv6 was faster at the first start, and nobody has joined yet",
      .last = "2001:db8::5",
      .last_here = true,
      .free = true,
      .route4 = "10.0.0.5",
      .route6 = "2001:db8::5",
-     .kind = HM_OWN_ROUTE4,
+     .kind = HM_ADDRESS_SOURCE_ROUTE4,
      .want = "10.0.0.5"},
     {.what = "a net without a router for IPv4, and nobody has joined yet",
      .last = "10.0.0.5",
@@ -62,54 +67,54 @@ static const struct row rows[] = {
      .free = true,
      .route6 = "2001:db8::5",
      .links = {"10.0.0.5/24", "2001:db8::5/64"},
-     .kind = HM_OWN_LAST,
+     .kind = HM_ADDRESS_SOURCE_LAST,
      .want = "10.0.0.5"},
     {.what = "it was on loopback by mistake",
      .last = "127.0.0.1",
      .last_here = true,
      .route4 = "10.0.0.5",
-     .kind = HM_OWN_ROUTE4,
+     .kind = HM_ADDRESS_SOURCE_ROUTE4,
      .want = "10.0.0.5"},
     {.what = "DHCP gave another address",
      .last = "10.0.0.5",
      .route4 = "10.0.0.9",
-     .kind = HM_OWN_ROUTE4,
+     .kind = HM_ADDRESS_SOURCE_ROUTE4,
      .want = "10.0.0.9"},
     {.what = "a net without a router",
      .links = {"172.17.0.1/16 spare", "10.0.0.5/24"},
-     .kind = HM_OWN_OTHER,
+     .kind = HM_ADDRESS_SOURCE_OTHER,
      .want = "10.0.0.5"},
     {.what = "again, after a restart",
      .last = "10.0.0.5",
      .last_here = true,
      .links = {"192.168.7.1/24", "10.0.0.5/24"},
-     .kind = HM_OWN_LAST,
+     .kind = HM_ADDRESS_SOURCE_LAST,
      .want = "10.0.0.5"},
     {.what = "again, with another address of that net",
      .last = "10.0.0.5",
      .links = {"192.168.7.1/24", "10.0.0.9/24"},
-     .kind = HM_OWN_LAST,
+     .kind = HM_ADDRESS_SOURCE_LAST,
      .want = "10.0.0.9"},
     {.what = "nothing but a bridge",
      .links = {"172.17.0.1/16 spare"},
-     .kind = HM_OWN_SPARE,
+     .kind = HM_ADDRESS_SOURCE_SPARE,
      .want = "172.17.0.1"},
     {.what = "nothing but a bridge, and no way to those that it is to join",
      .joins = true,
      .peers = {"10.0.0.1 -"},
      .links = {"172.17.0.1/16 spare"},
-     .kind = HM_OWN_NONE},
+     .kind = HM_ADDRESS_SOURCE_NONE},
     {.what = "two interfaces: the one towards the others counts",
      .joins = true,
      .peers = {"10.0.0.1 10.0.0.5"},
      .route4 = "192.168.7.5",
-     .kind = HM_OWN_PEERS,
+     .kind = HM_ADDRESS_SOURCE_PEERS,
      .want = "10.0.0.5"},
     {.what = "it is named under join itself",
      .joins = true,
      .peers = {"10.0.0.5 10.0.0.5 own"},
      .route4 = "192.168.7.5",
-     .kind = HM_OWN_NAMED,
+     .kind = HM_ADDRESS_SOURCE_NAMED,
      .want = "10.0.0.5"},
     {.what = "a floating address is here for now",
      .joins = true,
@@ -117,55 +122,55 @@ static const struct row rows[] = {
      .route4 = "10.0.0.5",
      .last = "10.0.0.5",
      .last_here = true,
-     .kind = HM_OWN_ROUTE4,
+     .kind = HM_ADDRESS_SOURCE_ROUTE4,
      .want = "10.0.0.5"},
     {.what = "a VIP is here, and the machine's own address is not yet",
      .joins = true,
      .peers = {"10.0.0.1 10.0.0.100", "10.0.0.100 10.0.0.100 own"},
      .route4 = "10.0.0.100",
      .links = {"10.0.0.100/32 vip"},
-     .kind = HM_OWN_NONE},
+     .kind = HM_ADDRESS_SOURCE_NONE},
     {.what = "a first start with a VIP",
      .links = {"10.0.0.100/32 vip", "10.0.0.5/24"},
-     .kind = HM_OWN_OTHER,
+     .kind = HM_ADDRESS_SOURCE_OTHER,
      .want = "10.0.0.5"},
     {.what = "a name with addresses of both families",
      .joins = true,
      .peers = {"2001:db8::1 2001:db8::5", "10.0.0.1 10.0.0.5"},
-     .kind = HM_OWN_PEERS,
+     .kind = HM_ADDRESS_SOURCE_PEERS,
      .want = "10.0.0.5"},
     {.what = "the same, and one of them answers",
      .joins = true,
      .peers = {"2001:db8::1 2001:db8::5 answered", "10.0.0.1 10.0.0.5"},
-     .kind = HM_OWN_ANSWERED,
+     .kind = HM_ADDRESS_SOURCE_ANSWERED,
      .want = "2001:db8::5"},
     {.what = "the same for a socket of IPv4",
      .family = 4,
      .joins = true,
      .peers = {"2001:db8::1 2001:db8::5 answered", "10.0.0.1 10.0.0.5"},
-     .kind = HM_OWN_PEERS,
+     .kind = HM_ADDRESS_SOURCE_PEERS,
      .want = "10.0.0.5"},
     {.what = "a link-local address leads no further",
      .joins = true,
      .peers = {"10.0.0.1 169.254.3.4", "2001:db8::1 fe80::1"},
-     .kind = HM_OWN_NONE},
+     .kind = HM_ADDRESS_SOURCE_NONE},
     {.what = "a cluster on loopback",
      .joins = true,
      .on_loopback = true,
      .peers = {"127.0.0.1 127.0.0.1 own"},
      .route4 = "10.0.0.5",
-     .kind = HM_OWN_PEERS,
+     .kind = HM_ADDRESS_SOURCE_PEERS,
      .want = "127.0.0.1"},
     {.what = "advertise",
      .advertise = "10.0.0.7",
      .advertise_here = true,
      .route4 = "10.0.0.5",
-     .kind = HM_OWN_CONFIGURED,
+     .kind = HM_ADDRESS_SOURCE_CONFIGURED,
      .want = "10.0.0.7"},
     {.what = "advertise, before the machine has it",
      .advertise = "10.0.0.7",
      .route4 = "10.0.0.5",
-     .kind = HM_OWN_NONE},
+     .kind = HM_ADDRESS_SOURCE_NONE},
 };
 
 static struct hm_addr addr_of(const char *text)
@@ -179,15 +184,15 @@ static struct hm_addr addr_of(const char *text)
 
 /* What is chosen is chosen again by the node that is there now, and after its next start: else it
  * would move for ever. */
-static void check_stays(const struct row *row, struct hm_own_status_fields *facts,
-                        const struct hm_own_address *own)
+static void check_stays(const struct row *row, struct hm_address_inputs *details,
+                        const struct hm_selected_address *own)
 {
-    bool makeshift = own->kind <= HM_OWN_SPARE;
-    facts->last = makeshift ? (struct hm_addr){0} : own->addr;
-    facts->last_here = !makeshift;
+    bool makeshift = own->kind <= HM_ADDRESS_SOURCE_SPARE;
+    details->last = makeshift ? (struct hm_addr){0} : own->addr;
+    details->last_here = !makeshift;
     for (int free = 0; free <= 1; free++) {
-        facts->free = free;
-        struct hm_own_address again = hm_address_selection_choose(facts);
+        details->free = free;
+        struct hm_selected_address again = hm_address_selection_choose(details);
         if (!hm_addr_same_ip(&again.addr, &own->addr) ||
             hm_address_selection_moves(own, true, false, &again)) {
             char text[HM_ADDR_TEXT_BYTES];
@@ -198,9 +203,9 @@ static void check_stays(const struct row *row, struct hm_own_status_fields *fact
 
 static void check_row(const struct row *row)
 {
-    struct hm_own_peer peers[LIST_MAX];
+    struct hm_join_route peers[LIST_MAX];
     struct hm_link_addr links[LIST_MAX];
-    struct hm_own_status_fields facts = {
+    struct hm_address_inputs details = {
         .advertise = addr_of(row->advertise),
         .advertise_here = row->advertise_here,
         .family = row->family,
@@ -219,7 +224,7 @@ static void check_row(const struct row *row)
         char source[64];
         char how[16] = "";
         assert_true(sscanf(row->peers[i], "%63s %63s %15s", addr, source, how) >= 2);
-        peers[facts.peer_count++] = (struct hm_own_peer){
+        peers[details.peer_count++] = (struct hm_join_route){
             addr_of(addr), addr_of(source), strcmp(how, "own") == 0, strcmp(how, "answered") == 0};
     }
     for (size_t i = 0; i < LIST_MAX && row->links[i]; i++) {
@@ -227,23 +232,23 @@ static void check_row(const struct row *row)
         unsigned bits;
         char how[16] = "";
         assert_true(sscanf(row->links[i], "%63[^/]/%u %15s", addr, &bits, how) >= 2);
-        links[facts.link_count++] = (struct hm_link_addr){.addr = addr_of(addr),
-                                                          .prefix_bits = (uint8_t)bits,
-                                                          .spare = strcmp(how, "spare") == 0,
-                                                          .is_floating = strcmp(how, "vip") == 0};
+        links[details.link_count++] = (struct hm_link_addr){.addr = addr_of(addr),
+                                                            .prefix_bits = (uint8_t)bits,
+                                                            .spare = strcmp(how, "spare") == 0,
+                                                            .is_floating = strcmp(how, "vip") == 0};
     }
-    struct hm_own_address got = hm_address_selection_choose(&facts);
+    struct hm_selected_address got = hm_address_selection_choose(&details);
     struct hm_addr want = addr_of(row->want);
     struct hm_buf why = {0};
     if (got.kind != row->kind || !hm_addr_equal(&got.addr, &want)) {
         char text[HM_ADDR_TEXT_BYTES];
         fail_msg("%s: kind %d, %s", row->what, (int)got.kind, hm_addr_format_ip(&got.addr, text));
     }
-    hm_address_selection_explain(&facts, &why);
+    hm_address_selection_explain(&details, &why);
     assert_true(why.size > 0);
     hm_buf_fini(&why);
-    if (got.kind != HM_OWN_NONE) {
-        check_stays(row, &facts, &got);
+    if (got.kind != HM_ADDRESS_SOURCE_NONE) {
+        check_stays(row, &details, &got);
     }
 }
 
@@ -256,12 +261,12 @@ TEST(test_choices)
 
 TEST(test_moves)
 {
-    const struct hm_own_address none = {0};
-    const struct hm_own_address loopback = {HM_OWN_LOOPBACK, addr_of("127.0.0.1")};
-    const struct hm_own_address bridge = {HM_OWN_SPARE, addr_of("172.17.0.1")};
-    const struct hm_own_address last = {HM_OWN_LAST, addr_of("10.0.0.5")};
-    const struct hm_own_address route = {HM_OWN_ROUTE4, addr_of("192.168.7.5")};
-    const struct hm_own_address peers = {HM_OWN_PEERS, addr_of("10.0.0.5")};
+    const struct hm_selected_address none = {0};
+    const struct hm_selected_address loopback = {HM_ADDRESS_SOURCE_LOOPBACK, addr_of("127.0.0.1")};
+    const struct hm_selected_address bridge = {HM_ADDRESS_SOURCE_SPARE, addr_of("172.17.0.1")};
+    const struct hm_selected_address last = {HM_ADDRESS_SOURCE_LAST, addr_of("10.0.0.5")};
+    const struct hm_selected_address route = {HM_ADDRESS_SOURCE_ROUTE4, addr_of("192.168.7.5")};
+    const struct hm_selected_address peers = {HM_ADDRESS_SOURCE_PEERS, addr_of("10.0.0.5")};
     /* A makeshift is left as soon as there is something better, whoever has joined there. */
     assert_true(hm_address_selection_moves(&loopback, true, true, &last));
     assert_true(hm_address_selection_moves(&bridge, true, true, &route));

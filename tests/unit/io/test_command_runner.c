@@ -56,11 +56,11 @@ void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const ch
     (void)ctx, (void)key, (void)format;
 }
 
-/* Creates a program that ends after 20 s. Its child has the descriptor `told`, too. */
-static void write_program(char path[], int told)
+/* Creates a program that ends after 20 s. Its child has the descriptor `reported`, too. */
+static void write_program(char path[], int reported)
 {
     int fd = mkstemp(path);
-    assert_true(dprintf(fd, "#!/bin/sh\nsleep 20 & echo >&%d\nwait\n", told) > 0);
+    assert_true(dprintf(fd, "#!/bin/sh\nsleep 20 & echo >&%d\nwait\n", reported) > 0);
     fchmod(fd, 0700);
     close(fd);
 }

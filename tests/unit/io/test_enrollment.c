@@ -17,8 +17,8 @@ struct world {
     uv_timer_t guard;
     struct hm_transport *member;
     struct hm_addr addr;
-    int asker;
-    size_t asked; /* the node was */
+    int requester;
+    size_t requested; /* the node was */
     uint64_t number;
     struct hm_name name;
     struct hm_enroll_digest question;     /* the last one */
@@ -59,7 +59,7 @@ static void on_enroll(void *context, uint64_t number, const struct hm_message *s
     struct world *world = context;
     struct hm_message request[] = {*shown};
     assert_true(hm_enroll_unwrap(request, &arena));
-    world->asked++;
+    world->requested++;
     world->question = hm_enroll_digest_of(shown->request_shown_token.question);
     world->number = number;
     world->name = request->request_enroll.name;
@@ -95,13 +95,13 @@ static void world_init(struct world *world)
     assert_int_equal(hm_sockets_open(&world->addr, &sockets, &error), HM_OK);
     world->member = hm_transport_new(&world->loop, &sockets, &key, NULL, &events);
     socklen_t size = hm_socket_address(&sockets.addr, AF_INET, &name);
-    world->asker = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
-    assert_int_equal(connect(world->asker, (struct sockaddr *)&name, size), 0);
+    world->requester = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
+    assert_int_equal(connect(world->requester, (struct sockaddr *)&name, size), 0);
 }
 
 static void world_fini(struct world *world)
 {
-    close(world->asker);
+    close(world->requester);
     hm_transport_free(world->member);
     uv_close((uv_handle_t *)&world->guard, NULL);
     uv_run(&world->loop, UV_RUN_DEFAULT);
@@ -117,7 +117,7 @@ static void send_frame(struct world *world, const uint8_t frame[HM_ENROLL_FRAME_
     memcpy(datagram, frame, sizeof datagram);
     hm_enroll_crypt_request(key_hash, datagram);
     uint64_t before = hm_transport_counters(world->member)->bytes_in;
-    assert_int_equal(send(world->asker, datagram, size, 0), size);
+    assert_int_equal(send(world->requester, datagram, size, 0), size);
     while (hm_transport_counters(world->member)->bytes_in < before + size) {
         uv_run(&world->loop, UV_RUN_ONCE);
         assert_false(world->late);
@@ -147,7 +147,7 @@ static void make_question(const struct hm_token *token, const struct hm_token *s
                    .request_enroll = {.public_key = {public_key, sizeof public_key},
                                       .key = {node_key.public_key, sizeof node_key.public_key},
                                       .name = hm_name_of("web-1")}});
-    hm_enroll_ask(token, secret, hm_buf_view(&body), frame);
+    hm_enroll_build_request(token, secret, hm_buf_view(&body), frame);
     hm_enroll_prove(seed, frame);
     hm_buf_fini(&body);
 }
@@ -155,7 +155,7 @@ static void make_question(const struct hm_token *token, const struct hm_token *s
 /* The size of what has come back; 0: nothing. */
 static size_t hear(struct world *world, uint8_t answer[HM_ENROLL_FRAME_BYTES])
 {
-    ssize_t size = recv(world->asker, answer, HM_ENROLL_FRAME_BYTES, 0);
+    ssize_t size = recv(world->requester, answer, HM_ENROLL_FRAME_BYTES, 0);
     return size > 0 ? (size_t)size : 0;
 }
 
@@ -165,27 +165,27 @@ TEST(test_a_request_is_checked_once)
     uint8_t question[HM_ENROLL_FRAME_BYTES];
     uint8_t answers[2][HM_ENROLL_FRAME_BYTES];
     struct hm_token token = token_of(&key, 1);
-    struct hm_key told;
+    struct hm_key reported;
     struct hm_buf message = {0};
     bool has_key = false;
     world_init(&world);
     make_question(&token, &token, 1, question);
     send_frame(&world, question, sizeof question);
     send_frame(&world, question, sizeof question); /* it waits for the log meanwhile */
-    assert_int_equal(world.asked, 1);
+    assert_int_equal(world.requested, 1);
     assert_string_equal(world.name.text, "web-1");
     assert_int_equal(hear(&world, answers[0]), 0);
     hm_transport_enrolled(world.member, world.number, true, hm_bytes_of_text("welcome"));
     size_t size = hear(&world, answers[0]);
     assert_int_equal(hm_enroll_open(&token, secret, question, (struct hm_bytes){answers[0], size},
-                                    &told, &has_key, &message),
+                                    &reported, &has_key, &message),
                      HM_OK);
-    assert_true(has_key && memcmp(&told, &key, sizeof key) == 0);
+    assert_true(has_key && memcmp(&reported, &key, sizeof key) == 0);
     /* The answer was lost, or somebody repeats what he recorded: the same bytes. */
     send_frame(&world, question, sizeof question);
     assert_int_equal(hear(&world, answers[1]), size);
     assert_memory_equal(answers[0], answers[1], size);
-    assert_int_equal(world.asked, 1);
+    assert_int_equal(world.requested, 1);
     hm_buf_fini(&message);
     world_fini(&world);
 }
@@ -195,11 +195,11 @@ TEST(test_unauthenticated_peers_get_no_reply)
     struct world world;
     uint8_t frame[HM_ENROLL_FRAME_BYTES];
     const struct hm_key other = {{9}};
-    struct hm_token stranger = token_of(&other, 1);
+    struct hm_token unknown_peer = token_of(&other, 1);
     struct hm_token old = token_of(&key, 2);
     struct hm_token valid = token_of(&key, 3);
     world_init(&world);
-    make_question(&stranger, &stranger, 1, frame); /* of another cluster */
+    make_question(&unknown_peer, &unknown_peer, 1, frame); /* of another cluster */
     send_frame(&world, frame, sizeof frame);
     make_question(&old, &valid, 1, frame); /* of one who knows a token's public half alone */
     send_frame(&world, frame, sizeof frame);
@@ -210,7 +210,7 @@ TEST(test_unauthenticated_peers_get_no_reply)
     frame[1]++; /* of a release to come */
     send_frame(&world, frame, sizeof frame);
     assert_int_equal(hm_transport_counters(world.member)->malformed, 3);
-    assert_int_equal(world.asked, 0);
+    assert_int_equal(world.requested, 0);
     assert_int_equal(hear(&world, frame), 0);
     world_fini(&world);
 }
@@ -227,10 +227,10 @@ TEST(test_no_machine_enrolls_as_another)
     hm_enroll_prove(other, frame);
     send_frame(&world, frame, sizeof frame);
     assert_int_equal(hm_transport_counters(world.member)->unsealed, 1);
-    assert_int_equal(world.asked, 0);
+    assert_int_equal(world.requested, 0);
     make_question(&token, &token, 1, frame);
     send_frame(&world, frame, sizeof frame);
-    assert_int_equal(world.asked, 1);
+    assert_int_equal(world.requested, 1);
     world_fini(&world);
 }
 
@@ -248,10 +248,10 @@ static void join(void *argument)
     struct hm_enrolled enrolled;
     char address[32];
     snprintf(address, sizeof address, "127.0.0.1:%u", joiner->port);
-    struct hm_enroll_ask ask = {.token = &token,
-                                .secret = &own,
-                                .addresses = hm_bytes_of_text(address),
-                                .name = hm_name_of("web-1")};
+    struct hm_enroll_build_request ask = {.token = &token,
+                                          .secret = &own,
+                                          .addresses = hm_bytes_of_text(address),
+                                          .name = hm_name_of("web-1")};
     joiner->status = hm_enroll(&ask, &enrolled, &joiner->error);
 }
 
@@ -272,13 +272,13 @@ TEST(test_a_request_shows_no_name_to_the_network)
     assert_int_equal(bind(fd, (struct sockaddr *)&eavesdropper, size), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&eavesdropper, &size), 0);
     hm_buf_printf(&address, "127.0.0.1:%u", ntohs(eavesdropper.sin_port));
-    struct hm_enroll_ask ask = {.token = &token,
-                                .secret = &own,
-                                .addresses = hm_buf_view(&address),
-                                .name = hm_name_of("payroll-1"),
-                                .roles = &role,
-                                .role_count = 1,
-                                .timeout_ms = 200};
+    struct hm_enroll_build_request ask = {.token = &token,
+                                          .secret = &own,
+                                          .addresses = hm_buf_view(&address),
+                                          .name = hm_name_of("payroll-1"),
+                                          .roles = &role,
+                                          .role_count = 1,
+                                          .timeout_ms = 200};
     assert_int_equal(hm_enroll(&ask, &enrolled, &error), HM_UNREACHABLE);
     assert_int_equal(recv(fd, datagram, sizeof datagram, 0), sizeof datagram);
     hm_token_public(&token, public_key);
@@ -301,13 +301,13 @@ TEST(test_only_a_signed_answer_is_final)
     socklen_t size = sizeof member;
     uv_thread_t thread;
     world_init(&world);
-    assert_int_equal(getpeername(world.asker, (struct sockaddr *)&member, &size), 0);
+    assert_int_equal(getpeername(world.requester, (struct sockaddr *)&member, &size), 0);
     struct joiner joiner = {.port = ntohs(member.sin_port)};
     assert_int_equal(uv_thread_create(&thread, join, &joiner), 0);
     for (size_t i = 0; i < HM_COUNT(answers); i++) {
         HM_LOCAL(hm_buf, answer);
         HM_LOCAL(hm_buf, signed_answer);
-        while (world.asked <= i) {
+        while (world.requested <= i) {
             uv_run(&world.loop, UV_RUN_ONCE);
             assert_false(world.late);
         }
@@ -344,7 +344,7 @@ TEST(test_a_flood_costs_little)
         send_frame(&world, frame, sizeof frame);
     }
     const struct hm_transport_counters *counters = hm_transport_counters(world.member);
-    assert_true(world.asked <= 64 && counters->dropped > 0);
+    assert_true(world.requested <= 64 && counters->dropped > 0);
     hm_transport_enrolled(world.member, number, true, hm_bytes_of_text("welcome"));
     assert_true(hear(&world, frame) > 0);
     world_fini(&world);
@@ -366,24 +366,25 @@ TEST(test_a_flood_blocks_no_enrollment)
         make_question(&old, &old, i, frame);
         send_frame(&world, frame, sizeof frame);
     }
-    size_t asked = world.asked;
+    size_t requested = world.requested;
     make_question(&valid, &valid, 1, frame);
     send_frame(&world, frame, sizeof frame);
-    assert_int_equal(world.asked, asked);
+    assert_int_equal(world.requested, requested);
     hm_token_public(&valid, world.known); /* on a control node */
-    for (uint64_t number = 1; number <= asked; number++) {
+    for (uint64_t number = 1; number <= requested; number++) {
         hm_transport_enrolled(world.member, number, false, hm_bytes_of_text("no"));
     }
     send_frame(&world, frame, sizeof frame);
-    assert_int_equal(world.asked, asked + 1);
+    assert_int_equal(world.requested, requested + 1);
     memset(world.known, 0, sizeof world.known); /* on another member, from another address */
-    assert_int_equal(getpeername(world.asker, (struct sockaddr *)&member, &size), 0);
-    close(world.asker);
-    world.asker = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
-    assert_int_equal(bind(world.asker, (const struct sockaddr *)&elsewhere, sizeof elsewhere), 0);
-    assert_int_equal(connect(world.asker, (struct sockaddr *)&member, size), 0);
+    assert_int_equal(getpeername(world.requester, (struct sockaddr *)&member, &size), 0);
+    close(world.requester);
+    world.requester = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK, 0);
+    assert_int_equal(bind(world.requester, (const struct sockaddr *)&elsewhere, sizeof elsewhere),
+                     0);
+    assert_int_equal(connect(world.requester, (struct sockaddr *)&member, size), 0);
     make_question(&valid, &valid, 2, frame);
     send_frame(&world, frame, sizeof frame);
-    assert_int_equal(world.asked, asked + 2);
+    assert_int_equal(world.requested, requested + 2);
     world_fini(&world);
 }

@@ -18,7 +18,7 @@ struct world {
     uv_loop_t loop;
     struct hm_disk *disk;
     struct hm_disk_times times;
-    size_t told;
+    size_t reported;
     uint64_t numbers[16];
     enum hm_status statuses[16];
 };
@@ -26,9 +26,9 @@ struct world {
 static void on_done(void *context, uint64_t number, enum hm_status status)
 {
     struct world *world = context;
-    assert_true(world->told < 16);
-    world->numbers[world->told] = number;
-    world->statuses[world->told++] = status;
+    assert_true(world->reported < 16);
+    world->numbers[world->reported] = number;
+    world->statuses[world->reported++] = status;
 }
 
 static void world_init(struct world *world, bool memory)
@@ -79,9 +79,9 @@ static void world_fini(struct world *world)
     clean(world->directory);
 }
 
-static void wait_for(struct world *world, size_t told)
+static void wait_for(struct world *world, size_t reported)
 {
-    while (world->told < told) {
+    while (world->reported < reported) {
         uv_run(&world->loop, UV_RUN_ONCE);
     }
 }
@@ -343,7 +343,7 @@ TEST(test_memory_mode)
     struct hm_disk_op write[] = {op(HM_DISK_WRITE, "nothing", "b", 0, 0)};
     hm_disk_submit(world.disk, write, 1, 7);
     hm_disk_submit(world.disk, write, 1, 8);
-    assert_int_equal(world.told, 0); /* never from within submit */
+    assert_int_equal(world.reported, 0); /* never from within submit */
     wait_for(&world, 2);
     assert_int_equal(world.numbers[0], 7);
     assert_int_equal(world.statuses[1], HM_OK);
@@ -358,7 +358,7 @@ TEST(test_freeing_does_what_was_queued)
     hm_disk_submit(world.disk, write, 1, 1);
     hm_disk_free(world.disk);
     world.disk = NULL;
-    assert_int_equal(world.told, 0);
+    assert_int_equal(world.reported, 0);
     assert_true(holds(&world, "last", "words", 5));
     world_fini(&world);
 }

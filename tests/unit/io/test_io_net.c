@@ -31,33 +31,33 @@ TEST(test_keyfile)
     struct hm_buf error = {0};
     assert_non_null(mkdtemp(directory));
     snprintf(path, sizeof path, "%s/cluster.key", directory);
-    assert_int_equal(hm_keyfile_read(path, &got, &error), HM_NOT_FOUND);
-    assert_int_equal(hm_keyfile_generate(path, &made, &error), HM_OK);
-    assert_int_equal(hm_keyfile_generate(path, &got, &error), HM_EXISTS);
-    assert_int_equal(hm_keyfile_read(path, &got, &error), HM_OK);
+    assert_int_equal(hm_key_file_read(path, &got, &error), HM_NOT_FOUND);
+    assert_int_equal(hm_key_file_generate(path, &made, &error), HM_OK);
+    assert_int_equal(hm_key_file_generate(path, &got, &error), HM_EXISTS);
+    assert_int_equal(hm_key_file_read(path, &got, &error), HM_OK);
     assert_memory_equal(&got, &made, sizeof got);
     assert_int_equal(chmod(path, 0604), 0);
     hm_buf_clear(&error);
-    assert_int_equal(hm_keyfile_read(path, &got, &error), HM_DENIED);
+    assert_int_equal(hm_key_file_read(path, &got, &error), HM_DENIED);
     hm_put_u8(&error, 0);
     snprintf(wanted, sizeof wanted, "chmod 0600 %s", path);
     assert_non_null(strstr((char *)error.data, wanted));
     hm_buf_clear(&error);
     assert_int_equal(chmod(path, 0400), 0);
-    assert_int_equal(hm_keyfile_read(path, &got, &error), HM_OK);
+    assert_int_equal(hm_key_file_read(path, &got, &error), HM_OK);
     assert_int_equal(error.size, 0);
     gid_t group;
     if (hm_group_find(&group) && chown(path, (uid_t)-1, group) == 0) {
         /* The group of the control socket: read as by earlier releases, and told. */
         assert_int_equal(chmod(path, 0640), 0);
-        assert_int_equal(hm_keyfile_read(path, &got, &error), HM_OK);
+        assert_int_equal(hm_key_file_read(path, &got, &error), HM_OK);
         hm_put_u8(&error, 0);
         assert_non_null(strstr((char *)error.data, wanted));
     }
     assert_int_equal(chmod(path, 0600), 0);
     assert_int_equal(truncate(path, 60), 0);
-    assert_int_equal(hm_keyfile_read(path, &got, &error), HM_BAD_BYTES);
-    assert_int_equal(hm_keyfile_read(directory, &got, &error), HM_DENIED);
+    assert_int_equal(hm_key_file_read(path, &got, &error), HM_BAD_BYTES);
+    assert_int_equal(hm_key_file_read(directory, &got, &error), HM_DENIED);
     hm_buf_fini(&error);
     unlink(path);
     rmdir(directory);

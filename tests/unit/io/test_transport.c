@@ -172,21 +172,21 @@ TEST(test_another_cluster)
     const struct hm_key old = {{3}, {0}};
     const struct hm_key both = {{4}, {3}};
     for (size_t i = 0; i < 2; i++) {
-        ends[i]->transport->events.cluster_asked = on_cluster_asked;
+        ends[i]->transport->events.cluster_request = on_cluster_asked;
         ends[i]->transport->events.cluster_answered = on_cluster_answered;
     }
     /* Without a federation key, and with a foreign one, nobody is heard. */
-    hm_transport_ask(world.a.transport, &world.b.addr, 1, hm_bytes_of_text("question"));
+    hm_transport_request(world.a.transport, &world.b.addr, 1, hm_bytes_of_text("question"));
     UNTIL(&world, world.a.ups == 1);
     assert_int_equal(world.a.why, HM_UNSEALED);
     hm_transport_federate(world.a.transport, &old);
-    hm_transport_ask(world.a.transport, &world.b.addr, 2, hm_bytes_of_text("question"));
+    hm_transport_request(world.a.transport, &world.b.addr, 2, hm_bytes_of_text("question"));
     UNTIL(&world, world.a.ups == 2);
     assert_int_equal(world.a.why, HM_UNSEALED);
     /* During a change of keys the old one is good, too. */
     hm_transport_federate(world.b.transport, &both);
     memset(hm_buf_extend(&world.b.last, HM_CLUSTER_BYTES_MAX), 'x', HM_CLUSTER_BYTES_MAX);
-    hm_transport_ask(world.a.transport, &world.b.addr, 3, hm_bytes_of_text("question"));
+    hm_transport_request(world.a.transport, &world.b.addr, 3, hm_bytes_of_text("question"));
     UNTIL(&world, world.a.ups == 3);
     assert_int_equal(world.a.why, HM_OK);
     assert_int_equal(world.a.bytes, HM_CLUSTER_BYTES_MAX);
@@ -195,7 +195,7 @@ TEST(test_another_cluster)
     struct hm_addr gone = world.b.addr;
     hm_transport_free(world.b.transport);
     world.b.transport = NULL;
-    hm_transport_ask(world.a.transport, &gone, 4, hm_bytes_of_text("question"));
+    hm_transport_request(world.a.transport, &gone, 4, hm_bytes_of_text("question"));
     UNTIL(&world, world.a.ups == 4);
     assert_int_equal(world.a.why, HM_UNREACHABLE);
     world_fini(&world);
@@ -259,14 +259,16 @@ TEST(test_refusals_need_proof)
         const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
         /* Forged: by one who never saw a frame; and by one who saw a frame to somebody else. */
         const uint8_t guessed[HM_REFUSAL_QUOTE_BYTES] = {HM_SEAL_VERSION};
-        hm_refusals_take(world.a.transport, &world.b.addr, (struct hm_bytes){guessed, 32});
-        hm_refusals_take(world.a.transport, &world.b.addr, (struct hm_bytes){guessed, 0});
+        hm_port_unreachable_handle_icmp(world.a.transport, &world.b.addr,
+                                        (struct hm_bytes){guessed, 32});
+        hm_port_unreachable_handle_icmp(world.a.transport, &world.b.addr,
+                                        (struct hm_bytes){guessed, 0});
         gone = world.b.addr;
         gone.port = (uint16_t)(gone.port + 1);
         struct hm_buf seen = {0};
         hm_seal_shared(&world.a.transport->sealer, 0, hm_bytes_of_text("there?"), &seen);
-        hm_refusals_note_sent(world.a.transport, &gone, hm_buf_view(&seen));
-        hm_refusals_take(world.a.transport, &world.b.addr, hm_buf_view(&seen));
+        hm_port_unreachable_note_sent(world.a.transport, &gone, hm_buf_view(&seen));
+        hm_port_unreachable_handle_icmp(world.a.transport, &world.b.addr, hm_buf_view(&seen));
         assert_int_equal(counters->unfounded, 3);
         assert_int_equal(world.a.transport->check_count, 0);
         hm_buf_fini(&seen);
@@ -453,7 +455,7 @@ TEST(test_shared_and_broken_datagrams)
     world_init(&world);
     start(&world, &world.a, &ours, NULL);
     const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
-    int fd = stranger(&world.a.addr, SOCK_DGRAM);
+    int fd = unknown_peer(&world.a.addr, SOCK_DGRAM);
     hm_sealer_init(&sealer, &ours, 4);
     hm_seal_shared(&sealer, 0, hm_bytes_of_text("once"), &frame);
     put(fd, hm_buf_view(&frame));

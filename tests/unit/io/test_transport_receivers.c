@@ -54,7 +54,7 @@ static void intercept(struct end *end, struct hm_buf *out)
 
 static void inject(const struct end *to, const struct hm_buf *frame)
 {
-    int fd = stranger(&to->addr, SOCK_DGRAM);
+    int fd = unknown_peer(&to->addr, SOCK_DGRAM);
     put(fd, hm_buf_view(frame));
     close(fd);
 }
@@ -132,7 +132,7 @@ TEST(test_a_brief_frame_is_not_lost_once_the_restarted_peer_was_seen)
 static void obtain_answer(struct world *world, uint64_t named_salt, struct hm_buf *out)
 {
     struct hm_peer_frame question = {
-        .kind = HM_PEER_QUESTION,
+        .kind = HM_PEER_HELLO_OR_FULL,
         .named_salt = named_salt,
         .sender = {.id = world->a.id, .salt = world->a.transport->sealer.salt}};
     memcpy(question.sender.public_key, world->a.key.public_key, HM_PUBLIC_KEY_BYTES);

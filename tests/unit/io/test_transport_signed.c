@@ -78,7 +78,7 @@ static void dial(struct world *world, struct call *call)
 {
     hm_preamble_make(&ours, 0, (uint8_t[HM_PREAMBLE_RANDOM_BYTES]){1}, call->preamble);
     hm_preamble_mark(&ours, call->preamble);
-    call->fd = stranger(&world->b.addr, SOCK_STREAM);
+    call->fd = unknown_peer(&world->b.addr, SOCK_STREAM);
     put(call->fd, (struct hm_bytes){call->preamble, sizeof call->preamble});
 }
 
@@ -261,7 +261,7 @@ TEST(test_a_relayed_handshake_cannot_continue)
         struct call call;
         uint8_t frame[HM_STREAM_CLUSTER_BYTES + HM_HELLO_BYTES + HM_STREAM_FRAME_EXTRA];
         int fd = lure(&world, call.preamble);
-        call.fd = stranger(&world.b.addr, SOCK_STREAM);
+        call.fd = unknown_peer(&world.b.addr, SOCK_STREAM);
         put(call.fd, (struct hm_bytes){call.preamble, sizeof call.preamble});
         read_greeting(&world, &call);
         put(fd, (struct hm_bytes){call.greeting, sizeof call.greeting});
@@ -291,7 +291,7 @@ TEST(test_a_node_that_strips_the_mark_gets_no_signer)
     int fd = lure(&world, marked);
     hm_preamble_make(&ours, 0, marked + HM_PREAMBLE_BYTES - HM_PREAMBLE_RANDOM_BYTES,
                      call.preamble);
-    call.fd = stranger(&world.b.addr, SOCK_STREAM);
+    call.fd = unknown_peer(&world.b.addr, SOCK_STREAM);
     put(call.fd, (struct hm_bytes){call.preamble, sizeof call.preamble});
     take(&world, call.fd, call.greeting, HM_GREETING_BYTES);
     assert_int_equal(hm_greeting_read(&ours, call.preamble, call.greeting, &peer, &call.first),
@@ -363,14 +363,14 @@ static bool knows_alice(void *, const struct hm_id *, const struct hm_id *key_id
 TEST(test_many_streams_get_the_time_of_one)
 {
     struct call calls[60];
-    for (int is_stranger = 0; is_stranger < 2; is_stranger++) {
+    for (int is_unknown_peer = 0; is_unknown_peer < 2; is_unknown_peer++) {
         struct world world;
         begin(&world, NULL);
-        world.b.transport->events.knows = is_stranger ? knows_alice : NULL;
+        world.b.transport->events.knows = is_unknown_peer ? knows_alice : NULL;
         send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
         UNTIL(&world, world.b.payloads == 1);
         for (uint8_t i = 0; i < HM_COUNT(calls); i++) {
-            hm_node_key_init(&intruder.key, (uint8_t[HM_KEY_BYTES]){9, is_stranger ? i : 0});
+            hm_node_key_init(&intruder.key, (uint8_t[HM_KEY_BYTES]){9, is_unknown_peer ? i : 0});
             open_call(&world, &calls[i], &intruder);
             say_hello(&calls[i]);
         }

@@ -205,7 +205,7 @@ static inline bool last_is(const struct end *end, const char *text)
 }
 
 /* A blocking socket of a stranger, connected to an end. */
-static inline int stranger(const struct hm_addr *to, int type)
+static inline int unknown_peer(const struct hm_addr *to, int type)
 {
     struct sockaddr_storage name;
     int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0);

@@ -125,14 +125,14 @@ TEST(test_any_participant_submits)
 TEST(test_nothing_is_lost_or_doubled)
 {
     struct world world;
-    size_t asked = 0;
+    size_t requested = 0;
     world_start(&world, 3);
     WAIT(&world, world_leader(&world, 0) != NULL);
     world.lost_permille = 50;
     for (int round = 0; round < 8; round++) {
         for (int i = 0; i < 60; i++) {
             char text[16];
-            snprintf(text, sizeof text, "%zu", asked++);
+            snprintf(text, sizeof text, "%zu", requested++);
             world_submit(world.hosts[i % 3], 0, text);
         }
         for (int i = 0; i < 10; i++) {
@@ -150,14 +150,14 @@ TEST(test_nothing_is_lost_or_doubled)
     }
     WAIT(&world, world.hosts[0]->outcome_count + world.hosts[1]->outcome_count +
                          world.hosts[2]->outcome_count ==
-                     asked);
-    WAIT(&world, world_all_have(&world, 0, asked));
-    bool *seen = hm_alloc(asked, sizeof *seen);
+                     requested);
+    WAIT(&world, world_all_have(&world, 0, requested));
+    bool *seen = hm_alloc(requested, sizeof *seen);
     const char *at = world_text(world.hosts[0], 0);
-    for (size_t i = 0; i < asked; i++) {
+    for (size_t i = 0; i < requested; i++) {
         char *end;
         size_t number = strtoul(at, &end, 10);
-        assert_true(end > at && number < asked && !seen[number]);
+        assert_true(end > at && number < requested && !seen[number]);
         seen[number] = true;
         at = end;
     }
@@ -712,15 +712,16 @@ static void give_message(struct world *world, int to, struct hm_random *random)
     for (uint64_t n = hm_random_below(random, 150) + 1; n > 0 || kind == HM_MSG_NONE; n -= n > 0) {
         kind = hm_message_kind_after(kind);
     }
-    struct hm_part_frame frame = {.from = hm_random_id(random),
-                                  .addr = {.family = 4, .ip = {10, 0, 0, 5}, .port = 1},
-                                  .log = hm_name_of("list")};
+    struct hm_participant_frame frame = {.from = hm_random_id(random),
+                                         .addr = {.family = 4, .ip = {10, 0, 0, 5}, .port = 1},
+                                         .log = hm_name_of("list")};
     struct hivemind_id id = world_peer(to).id;
     memcpy(&frame.to, &id, sizeof id);
     if (hm_random_chance(random, 100)) {
         frame.to.bytes[0] ^= 1;
     }
-    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_part_frame, .part_frame = frame});
+    hm_message_encode(
+        &bytes, &(struct hm_message){.kind = HM_MSG_participant_frame, .participant_frame = frame});
     hm_message_generate(random, kind, &arena, &message);
     hm_message_encode(&bytes, &message);
     if (bytes.size < 100000) {
@@ -737,16 +738,17 @@ static void give_question(struct world *world, int wrong)
     struct hm_buf bytes = {0};
     struct hivemind_id to = world_peer(wrong == 0 ? 1 : 0).id;
     struct hivemind_id from = world_peer(wrong == 1 ? 0 : 1).id;
-    struct hm_message head = {.kind = HM_MSG_part_frame,
-                              .part_frame = {.addr = {.family = 4, .ip = {10, 0, 0, 2}, .port = 1},
-                                             .log = hm_name_of(wrong == 2 ? "lost" : "list")}};
-    memcpy(&head.part_frame.to, &to, sizeof to);
+    struct hm_message head = {
+        .kind = HM_MSG_participant_frame,
+        .participant_frame = {.addr = {.family = 4, .ip = {10, 0, 0, 2}, .port = 1},
+                              .log = hm_name_of(wrong == 2 ? "lost" : "list")}};
+    memcpy(&head.participant_frame.to, &to, sizeof to);
     if (wrong != 3) {
-        memcpy(&head.part_frame.from, &from, sizeof from);
+        memcpy(&head.participant_frame.from, &from, sizeof from);
     }
     hm_message_encode(&bytes, &head);
-    hm_message_encode(&bytes,
-                      &(struct hm_message){.kind = HM_MSG_part_read, .part_read = {.call = 9}});
+    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_participant_read,
+                                                   .participant_read = {.call = 9}});
     if (wrong == 4) {
         hm_put_u8(&bytes, 0);
     }

@@ -171,10 +171,10 @@ static void append_noops(struct process *process, const struct hm_peer *from, ui
  * waits there, and when it is on its way to the disk; that batch becomes `batch`. */
 static bool close_and_resume(struct process *process, int moment, struct hm_journal_batch *batch)
 {
-    struct promises told;
+    struct promises reported;
     if (moment > 0) {
-        take_promises(process, &told);
-        assert_int_equal(told.votes + told.match, 0);
+        take_promises(process, &reported);
+        assert_int_equal(reported.votes + reported.match, 0);
     }
     bool is_out = moment > 1 && hm_logs_disk_output(process->logs, batch);
     assert_int_equal(is_out, moment > 1);
@@ -185,23 +185,23 @@ static bool close_and_resume(struct process *process, int moment, struct hm_jour
 
 /* No promise leaves before all that it rests on is durable. */
 static void write_all(struct process *process, bool is_out, struct hm_journal_batch *batch,
-                      struct promises *told)
+                      struct promises *reported)
 {
-    take_promises(process, told);
-    assert_int_equal(told->votes + told->match, 0);
+    take_promises(process, reported);
+    assert_int_equal(reported->votes + reported->match, 0);
     for (; is_out || hm_logs_disk_output(process->logs, batch); is_out = false) {
-        take_promises(process, told);
-        assert_int_equal(told->votes + told->match, 0);
+        take_promises(process, reported);
+        assert_int_equal(reported->votes + reported->match, 0);
         write_batch(process, batch);
     }
-    take_promises(process, told);
+    take_promises(process, reported);
 }
 
 TEST(test_a_closed_log_keeps_its_promises)
 {
     for (int moment = 0; moment < 3; moment++) {
         struct process process = {0};
-        struct promises told;
+        struct promises reported;
         struct hm_journal_batch batch;
         struct hm_peer other = {.id = {{3}}};
         start(&process);
@@ -209,18 +209,18 @@ TEST(test_a_closed_log_keeps_its_promises)
         ask_for_vote(&process, &leader);
         bool is_out = close_and_resume(&process, moment, &batch);
         ask_for_vote(&process, &other);
-        take_promises(&process, &told);
-        assert_int_equal(told.votes, 0);
-        assert_int_equal(told.refusals, 1); /* it has voted in this term */
+        take_promises(&process, &reported);
+        assert_int_equal(reported.votes, 0);
+        assert_int_equal(reported.refusals, 1); /* it has voted in this term */
         ask_for_vote(&process, &leader);
-        write_all(&process, is_out, &batch, &told);
-        assert_int_equal(told.votes, 1);
+        write_all(&process, is_out, &batch, &reported);
+        assert_int_equal(reported.votes, 1);
 
         append_noops(&process, &leader, 1, 2, 0);
         is_out = close_and_resume(&process, moment, &batch);
         append_noops(&process, &leader, 3, 0, 0);
-        write_all(&process, is_out, &batch, &told);
-        assert_int_equal(told.match, 3);
+        write_all(&process, is_out, &batch, &reported);
+        assert_int_equal(reported.match, 3);
         stop(&process);
         start(&process);
         const struct hm_raft *raft = hm_participant_raft(hm_logs_find(process.logs, 3));
@@ -234,14 +234,14 @@ TEST(test_a_closed_log_keeps_its_promises)
 TEST(test_a_closed_log_may_be_ahead_of_its_disk)
 {
     struct process process = {0};
-    struct promises told;
+    struct promises reported;
     struct hm_peer leader;
     start(&process);
     leader = open_shared_log(&process);
     append_noops(&process, &leader, 1, 2, 0);
-    take_promises(&process, &told);
+    take_promises(&process, &reported);
     append_noops(&process, &leader, 3, 2, 5);
-    take_promises(&process, &told);
+    take_promises(&process, &reported);
     assert_int_equal(hm_participant_applied(hm_logs_find(process.logs, 3)), 5);
     assert_int_equal(hm_logs_close(process.logs, process.now, 3), HM_OK);
     resume(&process, 3);

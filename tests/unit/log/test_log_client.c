@@ -109,7 +109,8 @@ struct seats {
 
 static bool take(struct seats *seats, hm_ms now, uint64_t log_ms, struct hm_request_id *out)
 {
-    return hm_client_sessions_take(&seats->sessions, &seats->random, now, &seats->log, log_ms, out);
+    return hm_client_sessions_assign(&seats->sessions, &seats->random, now, &seats->log, log_ms,
+                                     out);
 }
 
 /* No seq falls out of what the log remembers, in whatever order requests arrive. */

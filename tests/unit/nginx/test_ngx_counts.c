@@ -24,7 +24,7 @@ static void ask(struct hm_endpoint_counts *counts, uint32_t number, hm_ms now)
 }
 
 /* How many endpoints are told, and how many requests of all. */
-static size_t told(const struct hm_endpoint_counts *counts, uint64_t *requests)
+static size_t reported(const struct hm_endpoint_counts *counts, uint64_t *requests)
 {
     struct hm_metrics metrics = {0};
     hm_endpoint_counts_report(counts, &metrics);
@@ -51,8 +51,8 @@ TEST(test_many_endpoints)
     for (uint32_t i = 0; i < 20000; i++) {
         ask(counts, i % 10000, 1000);
     }
-    size_t count = told(counts, &requests);
-    assert_true(count > HM_ENDPOINT_PLACES / 2 && count <= HM_ENDPOINT_PLACES + 1);
+    size_t count = reported(counts, &requests);
+    assert_true(count > HM_ENDPOINT_SLOTS / 2 && count <= HM_ENDPOINT_SLOTS + 1);
     assert_int_equal(requests, 20000); /* none is lost */
     hm_free(counts);
 }
@@ -70,7 +70,7 @@ TEST(test_slots_are_released)
         ask(counts, 20000 + i, 1000 + HM_ENDPOINT_IDLE_MS + 1);
     }
     assert_int_equal(counts->others.requests, others);
-    (void)told(counts, &requests);
+    (void)reported(counts, &requests);
     hm_free(counts);
 }
 
@@ -80,13 +80,13 @@ TEST(test_two_slots)
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
     ask(counts, 1, 1000);
-    for (size_t i = 0; i < HM_ENDPOINT_PLACES; i++) {
+    for (size_t i = 0; i < HM_ENDPOINT_SLOTS; i++) {
         if (counts->places[i].key) {
-            counts->places[(i + 1) % HM_ENDPOINT_PLACES] = counts->places[i];
+            counts->places[(i + 1) % HM_ENDPOINT_SLOTS] = counts->places[i];
             break;
         }
     }
-    assert_int_equal(told(counts, &requests), 1);
+    assert_int_equal(reported(counts, &requests), 1);
     assert_int_equal(requests, 2);
     hm_free(counts);
 }

@@ -379,7 +379,7 @@ TEST(reports_as_json, set_up, tear_down)
 
 static enum hm_status write_file(struct hm_table_file *file, struct hm_writer *writer)
 {
-    hm_table_file_take(file, writer);
+    hm_table_file_collect(file, writer);
     return hm_table_file_write(file);
 }
 

@@ -54,7 +54,7 @@ static void look_at_page(struct world *world, const struct hm_records_page *page
 {
     struct hm_arena arena = {0};
     struct hm_message value;
-    world->told = page->state_place.position;
+    world->reported = page->state_feed_position.position;
     for (uint32_t i = 0; i < page->records_count; i++) {
         if (hm_message_decode_only(page->records[i].value, HM_MSG_push, &arena, &value) == HM_OK &&
             value.push.state.host.bytes[0] == HOST_1) {
@@ -64,9 +64,9 @@ static void look_at_page(struct world *world, const struct hm_records_page *page
     hm_arena_fini(&arena);
 }
 
-static void look_at(struct world *world, const struct hm_io_action *act)
+static void look_at(struct world *world, const struct hm_io_action *action)
 {
-    struct hm_reader in = hm_reader_of(act->bytes);
+    struct hm_reader in = hm_reader_of(action->bytes);
     struct hm_arena arena = {0};
     struct hm_message message;
     (void)hm_get_bytes(&in, 16);
@@ -78,12 +78,12 @@ static void look_at(struct world *world, const struct hm_io_action *act)
         if (message.kind == HM_MSG_join) {
             world->join_call = message.join.call;
         } else if (message.kind == HM_MSG_records_pull && message.records_pull.call == LOOK_CALL) {
-            world->looked_at = act->addr.ip[3];
+            world->looked_at = action->addr.ip[3];
         } else if (message.kind == HM_MSG_records_pull) {
             world->pull_call = message.records_pull.call;
-            world->pulled_of = act->addr.ip[3];
+            world->pulled_of = action->addr.ip[3];
         } else if (message.kind == HM_MSG_feed_pull) {
-            world->fed_by = act->addr.ip[3];
+            world->fed_by = action->addr.ip[3];
         } else if (message.kind == HM_MSG_config_pull) {
             world->hosts_asked++;
             world->asked_seq = message.config_pull.version.seq;
@@ -94,17 +94,17 @@ static void look_at(struct world *world, const struct hm_io_action *act)
         } else if (message.kind == HM_MSG_records_page) {
             look_at_page(world, &message.records_page);
         } else if (message.kind == HM_MSG_joined) {
-            world->let_in_at = message.joined.members_place.position;
+            world->let_in_at = message.joined.members_feed_position.position;
             world->named = message.joined.members_count;
         }
     }
     hm_arena_fini(&arena);
 }
 
-static void write_files(struct world *world, const struct hm_io_action *act)
+static void write_files(struct world *world, const struct hm_io_action *action)
 {
-    for (size_t i = 0; i < act->op_count && world->disk_status == HM_OK; i++) {
-        const struct hm_disk_op *op = &act->ops[i];
+    for (size_t i = 0; i < action->op_count && world->disk_status == HM_OK; i++) {
+        const struct hm_disk_op *op = &action->ops[i];
         size_t slot = strcmp(op->file, HM_NODE_STATE_FILE) == 0     ? 1
                       : strcmp(op->file, HM_NODE_TRUSTED_FILE) == 0 ? 2
                                                                     : 0;
@@ -117,25 +117,26 @@ static void write_files(struct world *world, const struct hm_io_action *act)
 
 void drain(struct world *world)
 {
-    struct hm_io_action act;
-    while (hm_node_output(world->node, &act)) {
-        if (act.kind == HM_IO_ACTION_CLUSTER) {
-            world->mark = act.number;
-        } else if (act.kind == HM_IO_ACTION_SEND) {
-            look_at(world, &act);
-        } else if (act.kind == HM_IO_ACTION_DISK) {
-            write_files(world, &act);
-            hm_node_disk_done(world->node, world->now, act.number, world->disk_status);
-        } else if (act.kind == HM_IO_ACTION_LOG && getenv("HM_TEST_LOG")) {
-            printf("%8llu %.*s\n", (unsigned long long)world->now, (int)act.bytes.size,
-                   (const char *)act.bytes.data);
+    struct hm_io_action action;
+    while (hm_node_output(world->node, &action)) {
+        if (action.kind == HM_IO_ACTION_CLUSTER) {
+            world->mark = action.number;
+        } else if (action.kind == HM_IO_ACTION_SEND) {
+            look_at(world, &action);
+        } else if (action.kind == HM_IO_ACTION_DISK) {
+            write_files(world, &action);
+            hm_node_disk_done(world->node, world->now, action.number, world->disk_status);
+        } else if (action.kind == HM_IO_ACTION_LOG && getenv("HM_TEST_LOG")) {
+            printf("%8llu %.*s\n", (unsigned long long)world->now, (int)action.bytes.size,
+                   (const char *)action.bytes.data);
         }
     }
     uint8_t control = world->looked_at;
     world->looked_at = 0;
     if (control && !world->lacks_quorum) {
         say(world, control,
-            &HM_MSG(records_page, .call = LOOK_CALL, .state_place = {world->epoch}, .last = true));
+            &HM_MSG(records_page, .call = LOOK_CALL, .state_feed_position = {world->epoch},
+                    .last = true));
     }
 }
 
@@ -191,8 +192,8 @@ void let_in(struct world *world, uint8_t from, size_t others, uint64_t position)
         &(struct hm_message){.kind = HM_MSG_joined,
                              .joined = {.call = world->join_call,
                                         .cluster = CLUSTER,
-                                        .members_place = {world->epoch, position},
-                                        .state_place = {world->epoch, 1},
+                                        .members_feed_position = {world->epoch, position},
+                                        .state_feed_position = {world->epoch, 1},
                                         .index = position,
                                         .total = others + 1,
                                         .whole = true,
@@ -266,7 +267,7 @@ void answer_page(struct world *world, uint8_t from, uint64_t position, uint8_t f
     say(world, from,
         &(struct hm_message){.kind = HM_MSG_records_page,
                              .records_page = {.call = world->pull_call,
-                                              .state_place = {world->epoch, position},
+                                              .state_feed_position = {world->epoch, position},
                                               .records = records,
                                               .records_count = (uint32_t)count,
                                               .last = last}});
@@ -314,7 +315,7 @@ void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot
     say(world, world->pulled_of,
         &(struct hm_message){.kind = HM_MSG_records_page,
                              .records_page = {.call = world->pull_call,
-                                              .state_place = {world->epoch, position},
+                                              .state_feed_position = {world->epoch, position},
                                               .records = records,
                                               .records_count = 2,
                                               .last = true}});

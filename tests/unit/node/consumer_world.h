@@ -41,7 +41,7 @@ struct world {
     size_t acked;                /* pushes that it acknowledged */
     size_t hosts_asked;          /* for their own word, */
     uint64_t asked_seq;          /* the last of them for a higher version than this */
-    uint64_t told;               /* the position of the records that it handed out last, */
+    uint64_t reported;           /* the position of the records that it handed out last, */
     uint64_t told_seq;           /* and the version of the first host among them */
     uint64_t let_in_at;          /* the position of its last digest, */
     size_t named;                /* and how many members that had */

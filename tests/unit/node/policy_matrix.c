@@ -79,7 +79,7 @@ static struct voice voice_of_actor(const struct matrix *matrix, enum actor actor
     static struct voice outsider;
     const struct cluster *cluster = &matrix->cluster;
     if (hm_id_is_none(&outsider.id)) {
-        outsider = stranger(1);
+        outsider = unknown_peer(1);
     }
     switch (actor) {
     case BY_STRANGER:
@@ -110,7 +110,7 @@ static uint64_t compute_digest(const struct hm_node *node)
                           hm_node_term(node),
                           raft ? hm_raft_last_index(raft) : 0,
                           node->trust->date.position,
-                          node->keeper.count};
+                          node->lite_leases.count};
     hm_buf_append(&bytes, numbers, sizeof numbers);
     hm_buf_append(&bytes, &node->trust->root, sizeof node->trust->root);
     for (size_t i = 0; i < view->members.count; i++) {
@@ -192,7 +192,7 @@ static bool expect_frame(const struct hm_policy *row, const struct cell *cell)
         return false;
     }
     if (cell->situation == CLONE) {
-        return cell->kind == HM_MSG_moved_ask || cell->kind == HM_MSG_moved_tell;
+        return cell->kind == HM_MSG_moved_query || cell->kind == HM_MSG_moved_reply;
     }
     if (cell->situation == UNSIGNED_STREAM || cell->situation == WRONG_KEY ||
         cell->situation == UNBOUND) {
@@ -310,8 +310,8 @@ static void aim_message(const struct matrix *matrix, const struct cell *cell, st
     case HM_MSG_generation:
         message->generation.cluster = cluster;
         break;
-    case HM_MSG_trusted_ask:
-        message->trusted_ask.cluster = cluster;
+    case HM_MSG_trusted_query:
+        message->trusted_query.cluster = cluster;
         break;
     case HM_MSG_trusted_nodes:
         message->trusted_nodes.cluster = cluster;
@@ -376,7 +376,7 @@ static bool is_refusal(struct hm_bytes bytes, bool has_envelope)
         hm_message_decode(&in, &arena, &reply) != HM_OK) {
         return false;
     }
-    return reply.kind == HM_MSG_refusal || reply.kind == HM_MSG_trusted_ask ||
+    return reply.kind == HM_MSG_refusal || reply.kind == HM_MSG_trusted_query ||
            (reply.kind == HM_MSG_answer && reply.answer.status != HM_OK) ||
            (reply.kind == HM_MSG_submitted && reply.submitted.status != HM_OK) ||
            (reply.kind == HM_MSG_records_page && reply.records_page.status == HM_DENIED);
@@ -385,12 +385,12 @@ static bool is_refusal(struct hm_bytes bytes, bool has_envelope)
 /* Discards the output of a node. False: it contains more than refusals and log lines. */
 static bool has_only_refused(struct hm_node *node)
 {
-    struct hm_io_action act;
+    struct hm_io_action action;
     bool is_harmless = true;
-    while (hm_node_output(node, &act)) {
-        bool is_message = act.kind == HM_IO_ACTION_SEND || act.kind == HM_IO_ACTION_REPLY;
-        is_harmless &= is_message ? is_refusal(act.bytes, act.kind == HM_IO_ACTION_SEND)
-                                  : act.kind == HM_IO_ACTION_LOG;
+    while (hm_node_output(node, &action)) {
+        bool is_message = action.kind == HM_IO_ACTION_SEND || action.kind == HM_IO_ACTION_REPLY;
+        is_harmless &= is_message ? is_refusal(action.bytes, action.kind == HM_IO_ACTION_SEND)
+                                  : action.kind == HM_IO_ACTION_LOG;
     }
     return is_harmless;
 }
@@ -493,8 +493,8 @@ static bool check_commands(struct matrix *matrix, enum receiver receiver,
     HM_LOCAL(hm_buf, bytes);
     struct hm_node *node = matrix->cluster.nodes[number_of(matrix, receiver)];
     struct hm_message command = *message;
-    if (command.kind == HM_MSG_role_ask) { /* any other source is denied regardless of the row */
-        command.role_ask.source = HM_SOURCE_CLIENT;
+    if (command.kind == HM_MSG_role_call) { /* any other source is denied regardless of the row */
+        command.role_call.source = HM_SOURCE_CLIENT;
     }
     hm_message_encode(&bytes, &command);
     for (size_t i = 0; i < 2 * HM_COUNT(local_classes); i++) {
@@ -509,7 +509,7 @@ static bool check_commands(struct matrix *matrix, enum receiver receiver,
         (class == HM_SENDER_LOCAL_USER ? hm_node_control
          : class == HM_SENDER_LOCAL_OWNER
              ? hm_node_control_owner
-             : hm_node_cluster_asked)(node, node->now, 1, hm_buf_view(&bytes));
+             : hm_node_cluster_request)(node, node->now, 1, hm_buf_view(&bytes));
         node->phase = is_fenced ? HM_PHASE_MEMBER : node->phase;
         if (node->denied == denied || !has_only_refused(node)) {
             snprintf(matrix->failure, sizeof matrix->failure,

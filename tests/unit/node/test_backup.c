@@ -62,11 +62,11 @@ static void fill_events(struct hm_replica *replica)
 {
     struct hm_buf record = {0};
     struct hm_voter voters[] = {{.id = id_of(1), .voting = true}, {.id = id_of(2), .voting = true}};
-    apply(replica,
-          &(struct hm_message){.kind = HM_MSG_request_found,
-                               .request_found = {.cluster = CLUSTER,
-                                                 .history = id_of(99),
-                                                 .founder = member_of(1, "c1", &control_role)}});
+    apply(replica, &(struct hm_message){
+                       .kind = HM_MSG_request_bootstrap,
+                       .request_bootstrap = {.cluster = CLUSTER,
+                                             .history = id_of(99),
+                                             .first_member = member_of(1, "c1", &control_role)}});
     join(replica, member_of(2, "c2", &control_role));
     join(replica, member_of(3, "h1", &host_role));
     hm_message_encode(&record, &(struct hm_message){.kind = HM_MSG_log_record,
@@ -516,15 +516,15 @@ struct running {
 
 static void drain(struct running *running)
 {
-    struct hm_io_action act;
-    while (hm_node_output(running->node, &act)) {
-        if (act.kind == HM_IO_ACTION_DISK) {
-            assert_int_equal(do_ops(running->disk, act.ops, act.op_count), HM_OK);
-            hm_node_disk_done(running->node, running->now, act.number, HM_OK);
-        } else if (act.kind == HM_IO_ACTION_REPLY) {
-            running->connection = act.number;
+    struct hm_io_action action;
+    while (hm_node_output(running->node, &action)) {
+        if (action.kind == HM_IO_ACTION_DISK) {
+            assert_int_equal(do_ops(running->disk, action.ops, action.op_count), HM_OK);
+            hm_node_disk_done(running->node, running->now, action.number, HM_OK);
+        } else if (action.kind == HM_IO_ACTION_REPLY) {
+            running->connection = action.number;
             hm_buf_clear(&running->reply);
-            hm_buf_append(&running->reply, act.bytes.data, act.bytes.size);
+            hm_buf_append(&running->reply, action.bytes.data, action.bytes.size);
         }
     }
 }

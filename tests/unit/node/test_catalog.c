@@ -737,19 +737,19 @@ static bool is_shared(struct fixture *fixture, uint8_t number, uint64_t seq,
     struct hm_id id = id_of(number);
     struct hm_reconcile_host host = {0};
     struct hm_buf expected = {0};
-    struct hm_buf told = {0};
+    struct hm_buf reported = {0};
     for (size_t cursor = 0; hm_catalog_next_shared(fixture->catalog, &cursor, &host);) {
         if (hm_id_equal(&host.id, &id)) {
-            hm_catalog_write_config(fixture->catalog, &id, &told);
+            hm_catalog_write_config(fixture->catalog, &id, &reported);
             break;
         }
     }
     hm_message_encode(&expected,
                       &(struct hm_message){.kind = HM_MSG_host_config, .host_config = *config});
-    bool same =
-        seq ? host.version.seq == seq && hm_bytes_equal(hm_buf_view(&told), hm_buf_view(&expected))
-            : told.size == 0;
-    hm_buf_fini(&told);
+    bool same = seq ? host.version.seq == seq &&
+                          hm_bytes_equal(hm_buf_view(&reported), hm_buf_view(&expected))
+                    : reported.size == 0;
+    hm_buf_fini(&reported);
     hm_buf_fini(&expected);
     return same;
 }
@@ -757,9 +757,9 @@ static bool is_shared(struct fixture *fixture, uint8_t number, uint64_t seq,
 static uint64_t sum(const struct fixture *fixture)
 {
     uint64_t sum = 0;
-    for (size_t i = 0; i < HM_RECONCILE_PARTS; i++) {
-        sum += hm_catalog_parts(fixture->catalog)[i].sum;
-        sum += hm_catalog_parts(fixture->catalog)[i].count;
+    for (size_t i = 0; i < HM_RECONCILE_BUCKETS; i++) {
+        sum += hm_catalog_buckets(fixture->catalog)[i].sum;
+        sum += hm_catalog_buckets(fixture->catalog)[i].count;
     }
     return sum;
 }

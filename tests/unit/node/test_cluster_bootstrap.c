@@ -8,7 +8,8 @@
 #include <string.h>
 
 static const struct hm_message status_query = {.kind = HM_MSG_status_query};
-static const struct hm_message found = {.kind = HM_MSG_found, .found = {.now = true}};
+static const struct hm_message found = {.kind = HM_MSG_bootstrap_command,
+                                        .bootstrap_command = {.now = true}};
 
 /* Fails unless the first line of `hivemind status` there says this. */
 static void expect_status(struct cluster *cluster, size_t number, const char *text)
@@ -204,14 +205,14 @@ static void stand_before(struct cluster *cluster, size_t who, size_t to, bool st
     hm_envelope_put(cluster->nodes[who], true, &payload);
     hm_message_encode(
         &payload,
-        &(struct hm_message){.kind = HM_MSG_founding,
-                             .founding = {.answer = true,
-                                          .name = hm_name_of("c1"),
-                                          .control = true,
-                                          .bootstrap = true,
-                                          .stands = stands,
-                                          .round = round,
-                                          .certificate = {certificate, sizeof certificate}}});
+        &(struct hm_message){.kind = HM_MSG_candidacy,
+                             .candidacy = {.answer = true,
+                                           .name = hm_name_of("c1"),
+                                           .control = true,
+                                           .bootstrap = true,
+                                           .stands = stands,
+                                           .round = round,
+                                           .certificate = {certificate, sizeof certificate}}});
     receive_frame(cluster->nodes[to], cluster->now, NULL, true, 0, hm_buf_view(&payload));
     drain(cluster, to);
     hm_buf_fini(&payload);
@@ -235,7 +236,7 @@ TEST(test_a_promise_ends_by_hand)
         &cluster, 2,
         "c2 has promised to let only c1 at 10.0.0.1:9610 bootstrap the cluster. Start that "
         "node");
-    tell(&cluster, 2, &(struct hm_message){.kind = HM_MSG_found});
+    tell(&cluster, 2, &(struct hm_message){.kind = HM_MSG_bootstrap_command});
     expect_answer(&cluster, HM_OK, "two clusters");
     run_for(&cluster, 5000);
     assert_true(cluster_of(&cluster, 2) == 0);
@@ -333,8 +334,9 @@ TEST(test_an_empty_cluster_yields_only_to_a_control_certificate)
     hm_put_varint(&payload, from.port);
     for (int relayed = 0; relayed < 2; relayed++) {
         hm_message_encode(&payload,
-                          &HM_MSG(rival, .cluster = 7, .name = hm_name_of("c9"), .addr = from,
-                                  .relayed = relayed, .certificate = hm_bytes_of_text("forged")));
+                          &HM_MSG(conflicting_cluster, .cluster = 7, .name = hm_name_of("c9"),
+                                  .addr = from, .relayed = relayed,
+                                  .certificate = hm_bytes_of_text("forged")));
     }
     for (int i = 0; i < 10; i++) {
         receive_frame(cluster.nodes[0], cluster.now, &from, true, 0, hm_buf_view(&payload));
@@ -380,10 +382,11 @@ TEST(test_no_member_leads_another_cluster)
         leader.port += (uint16_t)i;
         hm_buf_clear(&payload);
         hm_envelope_put(cluster.nodes[from], true, &payload);
-        hm_message_encode(&payload,
-                          &(struct hm_message){
-                              .kind = HM_MSG_rival,
-                              .rival = {.cluster = 7, .name = hm_name_of("c2"), .addr = leader}});
+        hm_message_encode(
+            &payload,
+            &(struct hm_message){
+                .kind = HM_MSG_conflicting_cluster,
+                .conflicting_cluster = {.cluster = 7, .name = hm_name_of("c2"), .addr = leader}});
         receive_frame(cluster.nodes[0], cluster.now, NULL, true, 0, hm_buf_view(&payload));
         drain(&cluster, 0);
         assert_int_equal(hm_split_brain_text(cluster.nodes[0], text, sizeof text), i);

@@ -52,15 +52,15 @@ static void claim(struct cluster *cluster, size_t to, size_t from, uint64_t gene
     uint64_t id = cluster_of(cluster);
     struct hm_message refusal = {.kind = HM_MSG_refusal,
                                  .refusal = {.cluster = id, .generation = generation}};
-    struct hm_message told = {.kind = HM_MSG_generation,
-                              .generation = {.cluster = id, .generation = generation}};
+    struct hm_message reported = {.kind = HM_MSG_generation,
+                                  .generation = {.cluster = id, .generation = generation}};
     struct hm_message append = {.kind = HM_MSG_append, .append = {.generation = generation}};
     struct hm_message joined = {
         .kind = HM_MSG_joined,
         .joined = {.call = 1, .cluster = id, .generation = generation, .whole = true}};
     for (int stream = 0; stream <= 1; stream++) {
         say(cluster, to, from, stream, &refusal);
-        say(cluster, to, from, stream, &told);
+        say(cluster, to, from, stream, &reported);
         say(cluster, to, from, stream, &append);
         say(cluster, to, from, stream, &joined);
     }

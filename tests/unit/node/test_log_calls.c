@@ -376,20 +376,20 @@ TEST(test_no_quorum_is_not_no_log)
     struct cluster cluster = {0};
     moves = hm_name_of("moves");
     start_seven(&cluster);
-    const struct hm_message asked[] = {
+    const struct hm_message requested[] = {
         {.kind = HM_MSG_log_write, .log_write = {.name = moves, .data = hm_bytes_of_text("early")}},
         {.kind = HM_MSG_log_read, .log_read = {.name = moves, .from = 1}},
         {.kind = HM_MSG_log_read, .log_read = {.name = moves, .from = 1, .local = true}},
         {.kind = HM_MSG_log_members, .log_members = {.name = moves}},
         {.kind = HM_MSG_log_delete, .log_delete = {.name = moves}}};
-    for (size_t i = 0; i < sizeof asked / sizeof *asked; i++) {
-        tell(&cluster, 0, &asked[i]);
+    for (size_t i = 0; i < sizeof requested / sizeof *requested; i++) {
+        tell(&cluster, 0, &requested[i]);
         expect_answer(&cluster, HM_NOT_FOUND, "log moves does not exist");
     }
     cluster.dead[1] = cluster.dead[2] = true;
     run_for(&cluster, 5000);
-    for (size_t i = 0; i < sizeof asked / sizeof *asked; i++) {
-        tell(&cluster, 0, &asked[i]);
+    for (size_t i = 0; i < sizeof requested / sizeof *requested; i++) {
+        tell(&cluster, 0, &requested[i]);
         expect_answer(&cluster, HM_NO_QUORUM, "quorum");
     }
     finish(&cluster);

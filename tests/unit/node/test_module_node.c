@@ -20,9 +20,9 @@ static struct {
     uint64_t numbers[2];
     struct hm_reply answers[2];
     char reason[64];
-    size_t asked;
+    size_t requested;
     size_t answered;
-    size_t told; /* for each note of them a digit: how many were there then */
+    size_t reported; /* for each note of them a digit: how many were there then */
 } writer;
 
 static void write_records(struct hm_module_ctx *ctx)
@@ -32,7 +32,7 @@ static void write_records(struct hm_module_ctx *ctx)
     struct hm_module_change changes[] = {
         {.scope = absent.scope, .key = absent.key, .present = true, .value = absent.key},
         {.scope = absent.scope, .key = hm_bytes_of_text("l"), .present = true}};
-    writer.numbers[writer.asked++] = hm_module_write(
+    writer.numbers[writer.requested++] = hm_module_write(
         ctx,
         &(struct hm_module_write){
             .conditions = &absent, .conditions_count = 1, .changes = changes, .changes_count = 2},
@@ -53,7 +53,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     snprintf(writer.reason, sizeof writer.reason, "%.*s", (int)answer->reason.size,
              (const char *)answer->reason.data);
     writer.answers[writer.answered++] = *answer;
-    if (writer.asked < 2) {
+    if (writer.requested < 2) {
         write_records(ctx);
     }
 }
@@ -86,9 +86,9 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     }
     if (note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, "notes")) {
         size_t first = hm_module_records_after(records, &note->scope, (struct hm_bytes){0});
-        writer.told *= 10;
+        writer.reported *= 10;
         for (size_t i = first; hm_module_record_at(records, &note->scope, i); i++) {
-            writer.told++;
+            writer.reported++;
         }
     }
 }
@@ -206,27 +206,27 @@ static struct file *file_of(struct pair *pair, const char *name)
     return file;
 }
 
-static void do_disk(struct pair *pair, size_t number, const struct hm_io_action *act)
+static void do_disk(struct pair *pair, size_t number, const struct hm_io_action *action)
 {
-    for (size_t i = 0; i < act->op_count; i++) {
-        assert_int_equal(act->ops[i].kind, HM_DISK_REPLACE);
-        struct file *file = file_of(pair, act->ops[i].file);
+    for (size_t i = 0; i < action->op_count; i++) {
+        assert_int_equal(action->ops[i].kind, HM_DISK_REPLACE);
+        struct file *file = file_of(pair, action->ops[i].file);
         hm_buf_clear(&file->content);
-        hm_buf_append(&file->content, act->ops[i].bytes.data, act->ops[i].bytes.size);
+        hm_buf_append(&file->content, action->ops[i].bytes.data, action->ops[i].bytes.size);
     }
-    hm_node_disk_done(pair->nodes[number], pair->now, act->number, HM_OK);
+    hm_node_disk_done(pair->nodes[number], pair->now, action->number, HM_OK);
 }
 
-static void send(struct pair *pair, size_t from, const struct hm_io_action *act)
+static void send(struct pair *pair, size_t from, const struct hm_io_action *action)
 {
     size_t to = 1 - from;
-    if (pair->nodes[to] && hm_addr_equal(&act->addr, &pair->configs[to].addr)) {
-        struct hm_bytes copy = hm_bytes_copy(act->bytes);
-        receive_frame(pair->nodes[to], pair->now, &pair->configs[from].addr, act->stream,
+    if (pair->nodes[to] && hm_addr_equal(&action->addr, &pair->configs[to].addr)) {
+        struct hm_bytes copy = hm_bytes_copy(action->bytes);
+        receive_frame(pair->nodes[to], pair->now, &pair->configs[from].addr, action->stream,
                       pair->clusters[from], copy);
         hm_bytes_free(copy);
-    } else if (act->stream) {
-        struct hm_addr addr = act->addr;
+    } else if (action->stream) {
+        struct hm_addr addr = action->addr;
         hm_node_stream_down(pair->nodes[from], pair->now, &addr, HM_UNREACHABLE);
     }
 }
@@ -237,22 +237,22 @@ static void drain_acts(struct pair *pair)
     while (more) {
         more = false;
         for (size_t i = 0; i < 2; i++) {
-            struct hm_io_action act;
-            if (!pair->nodes[i] || !hm_node_output(pair->nodes[i], &act)) {
+            struct hm_io_action action;
+            if (!pair->nodes[i] || !hm_node_output(pair->nodes[i], &action)) {
                 continue;
             }
             more = true;
-            if (act.kind == HM_IO_ACTION_SEND) {
-                send(pair, i, &act);
-            } else if (act.kind == HM_IO_ACTION_DISK) {
-                do_disk(pair, i, &act);
-            } else if (act.kind == HM_IO_ACTION_CLUSTER) {
-                pair->clusters[i] = act.number;
-            } else if (act.kind == HM_IO_ACTION_STOPPED) {
+            if (action.kind == HM_IO_ACTION_SEND) {
+                send(pair, i, &action);
+            } else if (action.kind == HM_IO_ACTION_DISK) {
+                do_disk(pair, i, &action);
+            } else if (action.kind == HM_IO_ACTION_CLUSTER) {
+                pair->clusters[i] = action.number;
+            } else if (action.kind == HM_IO_ACTION_STOPPED) {
                 pair->stopped = true;
-            } else if (act.kind == HM_IO_ACTION_REPLY) {
+            } else if (action.kind == HM_IO_ACTION_REPLY) {
                 hm_buf_clear(&pair->reply);
-                hm_buf_append(&pair->reply, act.bytes.data, act.bytes.size);
+                hm_buf_append(&pair->reply, action.bytes.data, action.bytes.size);
             }
         }
     }
@@ -441,13 +441,13 @@ TEST(another_cluster_may_send_no_other_request)
     asks[0].announce = (struct hm_announce){
         .call = 9, .service = hm_name_of("web"), .port = 8080, .timeout_ms = 5000};
     for (size_t i = 0; i < 4; i++) {
-        asks[1 + i].kind = HM_MSG_role_ask;
-        asks[1 + i].role_ask = (struct hm_role_ask){.call = 9, .role = hm_name_of(roles[i])};
+        asks[1 + i].kind = HM_MSG_role_call;
+        asks[1 + i].role_call = (struct hm_role_call){.call = 9, .role = hm_name_of(roles[i])};
     }
     for (size_t i = 0; i < 5; i++) {
         struct hm_buf bytes = {0};
         hm_message_encode(&bytes, &asks[i]);
-        hm_node_cluster_asked(pair.nodes[1], pair.now, 5, hm_buf_view(&bytes));
+        hm_node_cluster_request(pair.nodes[1], pair.now, 5, hm_buf_view(&bytes));
         hm_buf_fini(&bytes);
     }
     assert_non_null(strstr(announce(&pair, "api", 8081), "status=0"));
@@ -458,7 +458,7 @@ TEST(another_cluster_may_send_no_other_request)
 static bool center_is_degraded(struct pair *pair)
 {
     char text[512];
-    hm_node_verdict(pair->nodes[0], text, sizeof text);
+    hm_node_health_summary(pair->nodes[0], text, sizeof text);
     return strstr(text, "not serving the latest changes") != NULL;
 }
 
@@ -534,7 +534,7 @@ TEST(a_module_writes_records)
     assert_int_equal(writer.answers[0].index, record->index);
     assert_int_equal(writer.answers[1].status, HM_CONFLICT);
     assert_non_null(strstr(writer.reason, "notes k was changed concurrently"));
-    assert_int_equal(writer.told, 22); /* nobody sees half of a write */
+    assert_int_equal(writer.reported, 22); /* nobody sees half of a write */
     finish(&pair);
 }
 

@@ -799,7 +799,7 @@ static void ask_to_forget(struct cluster *cluster, size_t number, const char *an
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes,
-                      &HM_MSG(role_ask, .call = 9, .role = hm_name_of("dns"), .number = 124));
+                      &HM_MSG(role_call, .call = 9, .role = hm_name_of("dns"), .number = 124));
     hm_buf_clear(&cluster->reply);
     hm_node_control(cluster->nodes[number], cluster->now, 1, hm_buf_view(&bytes));
     drain(cluster, number);
@@ -817,7 +817,7 @@ TEST(test_what_a_role_does_is_passed_on_to_it)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
-    size_t stranger = start(&cluster, "x1", &control_module, false); /* knows few */
+    size_t unknown_peer = start(&cluster, "x1", &control_module, false); /* knows few */
     run_for(&cluster, 3000);
     for (size_t i = 0; i < cluster.count; i++) {
         ask_to_forget(&cluster, i, "d");
@@ -832,6 +832,6 @@ TEST(test_what_a_role_does_is_passed_on_to_it)
     run_for(&cluster, 5000);
     ask_to_forget(&cluster, 0, "no member has the dns role");
     ask_to_forget(&cluster, 5, "no member has the dns role");
-    ask_to_forget(&cluster, stranger, "no member has the dns role");
+    ask_to_forget(&cluster, unknown_peer, "no member has the dns role");
     finish(&cluster);
 }

@@ -262,8 +262,8 @@ TEST(test_no_member_of_before_is_taken)
     struct hm_member named = member_of(HOST_2, 6);
     say(&world, CONTROL_1,
         &(struct hm_message){
-            .kind = HM_MSG_slice_tell,
-            .slice_tell = {
+            .kind = HM_MSG_neighbors_reply,
+            .neighbors_reply = {
                 .position = 10, .forward = true, .members = &named, .members_count = 1}});
     assert_null(hm_members_find(&hm_node_view(world.node)->members, &gone));
     finish(&world);
@@ -332,7 +332,7 @@ TEST(test_a_served_copy_matches_its_log_position)
     start_serving(&world);
     event_of_host(&world, 11, 6);
     say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
-    assert_int_equal(world.told, 10);
+    assert_int_equal(world.reported, 10);
     assert_int_equal(world.told_seq, 3);
     hear_event(&world, MEMBERS, 11, 12, &failed);
     say(&world, PEER,
@@ -345,7 +345,7 @@ TEST(test_a_served_copy_matches_its_log_position)
     assert_int_equal(world.let_in_at, 10);
     assert_int_equal(world.named, 6); /* all, the failed one too */
     say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
-    assert_int_equal(world.told, 11);
+    assert_int_equal(world.reported, 11);
     assert_int_equal(world.told_seq, 6);
     finish(&world);
 }
@@ -417,7 +417,7 @@ TEST(test_a_control_node_moves_back)
 TEST(test_more_answers_are_no_reason_to_query_more)
 {
     struct world world;
-    size_t asked = 0;
+    size_t requested = 0;
     start_serving(&world);
     send_out(&world);
     for (hm_ms end = world.now + 1000; world.now < end;) {
@@ -429,9 +429,9 @@ TEST(test_more_answers_are_no_reason_to_query_more)
         }
         hm_node_tick(world.node, ++world.now);
         drain(&world);
-        asked += world.join_call != call;
+        requested += world.join_call != call;
     }
-    assert_in_range(asked, 2, 12);
+    assert_in_range(requested, 2, 12);
     finish(&world);
 }
 
@@ -472,7 +472,7 @@ TEST(test_what_was_there_is_served_until_the_new_is_whole)
     assert_int_equal(committed(&world, HOST_2), 3);
     assert_int_equal(hm_node_view(world.node)->state_position, 10);
     say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
-    assert_int_equal(world.told, 0);
+    assert_int_equal(world.reported, 0);
     answer_page(&world, world.pulled_of, 13, HOST_2, 1, 6, true);
     assert_int_equal(committed(&world, HOST_1), 7);
     assert_int_equal(committed(&world, HOST_2), 6);

@@ -76,7 +76,7 @@ TEST(test_events_of_one_moment_travel_together)
     start_seven(&cluster);
     size_t leader = leader_of(&cluster);
     size_t before = cluster.datagrams[5];
-    size_t told = strlen(told_to(&cluster, 5));
+    size_t reported = strlen(told_to(&cluster, 5));
     hm_message_encode(
         &bytes, &(struct hm_message){.kind = HM_MSG_emit,
                                      .emit = {.name = hm_bytes_of_text("e"), .timeout_ms = 1000}});
@@ -85,7 +85,7 @@ TEST(test_events_of_one_moment_travel_together)
     }
     drain(&cluster, leader);
     run_for(&cluster, 100);
-    assert_string_equal(told_to(&cluster, 5) + told, "eeeeeeeeeeeeeeeeeeee");
+    assert_string_equal(told_to(&cluster, 5) + reported, "eeeeeeeeeeeeeeeeeeee");
     assert_in_range(cluster.datagrams[5] - before, 1, 19);
     hm_buf_fini(&bytes);
     finish(&cluster);

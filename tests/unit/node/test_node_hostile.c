@@ -78,21 +78,21 @@ static void note_join(struct victim *victim, struct hm_bytes payload)
 
 static void drain(struct victim *victim)
 {
-    struct hm_io_action act;
-    for (size_t count = 0; hm_node_output(victim->node, &act); count++) {
+    struct hm_io_action action;
+    for (size_t count = 0; hm_node_output(victim->node, &action); count++) {
         assert_true(count < ACTS_PER_SAY);
-        note_reach_call(&act, &victim->reach_call);
-        if (act.kind == HM_IO_ACTION_CLUSTER) {
-            victim->cluster = act.number;
-        } else if (act.kind == HM_IO_ACTION_SEND && act.stream && !victim->cluster) {
-            note_join(victim, act.bytes);
-        } else if (act.kind == HM_IO_ACTION_REPLY) {
+        note_reach_call(&action, &victim->reach_call);
+        if (action.kind == HM_IO_ACTION_CLUSTER) {
+            victim->cluster = action.number;
+        } else if (action.kind == HM_IO_ACTION_SEND && action.stream && !victim->cluster) {
+            note_join(victim, action.bytes);
+        } else if (action.kind == HM_IO_ACTION_REPLY) {
             victim->replies++;
-        } else if (act.kind == HM_IO_ACTION_LOG && getenv("HM_TEST_LOG")) {
-            printf("%8llu %.*s\n", (unsigned long long)victim->now, (int)act.bytes.size,
-                   (const char *)act.bytes.data);
-        } else if (act.kind == HM_IO_ACTION_DISK) {
-            hm_node_disk_done(victim->node, victim->now, act.number, HM_OK);
+        } else if (action.kind == HM_IO_ACTION_LOG && getenv("HM_TEST_LOG")) {
+            printf("%8llu %.*s\n", (unsigned long long)victim->now, (int)action.bytes.size,
+                   (const char *)action.bytes.data);
+        } else if (action.kind == HM_IO_ACTION_DISK) {
+            hm_node_disk_done(victim->node, victim->now, action.number, HM_OK);
         }
     }
 }
@@ -192,8 +192,8 @@ static void start(struct victim *victim, const struct hm_module *module, uint64_
             &(struct hm_message){.kind = HM_MSG_joined,
                                  .joined = {.call = victim->join_call,
                                             .cluster = CLUSTER,
-                                            .members_place = {1, FRIENDS},
-                                            .state_place = {1, 1},
+                                            .members_feed_position = {1, FRIENDS},
+                                            .state_feed_position = {1, 1},
                                             .index = FRIENDS,
                                             .total = FRIENDS,
                                             .whole = true,
@@ -354,7 +354,7 @@ static void say_as_class(struct victim *victim, enum hm_sender_class class, uint
         (class == HM_SENDER_LOCAL_USER ? hm_node_control
          : class == HM_SENDER_LOCAL_OWNER
              ? hm_node_control_owner
-             : hm_node_cluster_asked)(victim->node, victim->now, 1, hm_buf_view(&bytes));
+             : hm_node_cluster_request)(victim->node, victim->now, 1, hm_buf_view(&bytes));
     }
     drain(victim);
 }
@@ -463,7 +463,7 @@ TEST(test_a_frame_of_pulls_takes_little_memory)
 {
     static const uint8_t data[512];
     struct victim victim;
-    struct hm_io_action act;
+    struct hm_io_action action;
     HM_LOCAL(hm_buf, payload);
     struct hm_member host = friend_of(6);
     size_t sent = 0;
@@ -486,8 +486,8 @@ TEST(test_a_frame_of_pulls_takes_little_memory)
         hm_message_encode(&payload, &HM_MSG(feed_pull, .after = {.epoch = 1, .position = 1}));
     }
     receive_frame(victim.node, victim.now, &host.addr, true, victim.cluster, hm_buf_view(&payload));
-    while (hm_node_output(victim.node, &act)) {
-        sent += act.bytes.size;
+    while (hm_node_output(victim.node, &action)) {
+        sent += action.bytes.size;
     }
     assert_in_range(sent, 1u << 20, 32u << 20);
     hm_node_free(victim.node);
@@ -502,7 +502,7 @@ TEST(test_requests_that_wait_have_a_limit_in_bytes)
     add_host(&victim);
     for (uint64_t call = 1; call <= 200; call++) {
         say(&victim, 6,
-            &HM_MSG(role_ask, .call = call, .role = hm_name_of("host"), .node = friend_of(6).id,
+            &HM_MSG(role_call, .call = call, .role = hm_name_of("host"), .node = friend_of(6).id,
                     .body = {body, sizeof body}));
     }
     assert_in_range(victim.node->calls.count, 128, 132);
@@ -578,7 +578,7 @@ TEST(test_roles_limit_what_is_submitted)
     struct hm_message write = write_of(&change);
     struct hm_message fail = {.kind = HM_MSG_request_fail,
                               .request_fail = {.nodes = gone, .nodes_count = 1}};
-    struct hm_message found = {.kind = HM_MSG_request_found};
+    struct hm_message found = {.kind = HM_MSG_request_bootstrap};
     assert_int_equal(events_of(&victim, 6, 6, &write), 0);
     assert_int_equal(events_of(&victim, 1, 1, &write), 1);
     /* Who has failed is for the leader to say, from what the observers report. */
@@ -608,12 +608,12 @@ TEST(test_joins_and_commands_of_others)
     answer_probes(&victim, 3);
     pass(&victim, 300); /* somebody may answer at its old address */
     assert_int_equal(hm_node_view(victim.node)->index, before);
-    struct hm_message same = {.kind = HM_MSG_moved_tell, .moved_tell = {2, true}};
+    struct hm_message same = {.kind = HM_MSG_moved_reply, .moved_reply = {2, true}};
     say(&victim, 1, &same);
     assert_int_equal(hm_node_view(victim.node)->index, before);
     say(&victim, 3, &same); /* or who knows the number of its join */
     pass(&victim, 200);
-    same.moved_tell.same = false;
+    same.moved_reply.same = false;
     say(&victim, 3, &same); /* and does not keep it from moving */
     say(&victim, 3, &same);
     pass(&victim, 200);
@@ -677,10 +677,10 @@ TEST(test_submitted_ends_nothing_else)
 
 static size_t logged(struct hm_node *node)
 {
-    struct hm_io_action act;
+    struct hm_io_action action;
     size_t lines = 0;
-    while (hm_io_queue_next(node, &act)) {
-        lines += act.kind == HM_IO_ACTION_LOG;
+    while (hm_io_queue_next(node, &action)) {
+        lines += action.kind == HM_IO_ACTION_LOG;
     }
     return lines;
 }

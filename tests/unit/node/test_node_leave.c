@@ -26,8 +26,8 @@ static int fact_of(struct cluster *cluster, size_t number, const char *key)
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_status_reply, &arena, &reply),
         HM_OK);
-    for (uint32_t i = 0; i < reply.status_reply.facts_count; i++) {
-        const struct hm_pair *fact = &reply.status_reply.facts[i];
+    for (uint32_t i = 0; i < reply.status_reply.details_count; i++) {
+        const struct hm_pair *fact = &reply.status_reply.details[i];
         if (hm_bytes_equal(fact->key, hm_bytes_of_text(key))) {
             snprintf(text, sizeof text, "%.*s", (int)fact->value.size,
                      (const char *)fact->value.data);
@@ -347,13 +347,13 @@ TEST(test_a_stop_that_one_control_node_receives)
     struct cluster cluster = {0};
     start_seven(&cluster);
     size_t leader = leader_of(&cluster);
-    size_t told = (leader + 1) % 3;
+    size_t reported = (leader + 1) % 3;
     hm_node_stop(cluster.nodes[6], cluster.now);
     drain(&cluster, 6);
     size_t kept = 0;
     for (size_t i = 0; i < cluster.packet_count; i++) {
         struct packet *packet = &cluster.packets[i];
-        if (packet->from == 6 && !hm_addr_equal(&packet->to, &cluster.configs[told].addr)) {
+        if (packet->from == 6 && !hm_addr_equal(&packet->to, &cluster.configs[reported].addr)) {
             hm_bytes_free(packet->bytes);
         } else {
             cluster.packets[kept++] = *packet;
@@ -366,9 +366,9 @@ TEST(test_a_stop_that_one_control_node_receives)
     assert_int_equal(members(&cluster, leader), 7);
     cluster.dead[leader] = true;
     run_for(&cluster, 10000);
-    assert_int_equal(members(&cluster, told), 6); /* without the leader */
+    assert_int_equal(members(&cluster, reported), 6); /* without the leader */
     run_for(&cluster, 20000);
-    assert_int_equal(members(&cluster, told), 5); /* the grace is over */
+    assert_int_equal(members(&cluster, reported), 5); /* the grace is over */
     finish(&cluster);
 }
 

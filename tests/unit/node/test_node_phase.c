@@ -50,7 +50,7 @@ TEST(test_a_bootstrap_node_that_is_stopped)
     while (!hm_node_is_leader(node)) {
         step(&cluster);
     }
-    assert_int_equal(node->phase, HM_PHASE_FOUNDING);
+    assert_int_equal(node->phase, HM_PHASE_BOOTSTRAPPING);
     hm_node_tick(node, hm_node_deadline(node)); /* it proposes the entry */
     hm_node_stop(node, node->now);
     drain(&cluster, 0);

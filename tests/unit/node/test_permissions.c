@@ -134,7 +134,7 @@ TEST(test_a_host_cannot_supply_records)
                                  .time_ms = cluster.now,
                                  .state_position = i,
                                  .body = hm_buf_view(&body)};
-        struct hm_place after = {view->epoch, i - 1};
+        struct hm_feed_position after = {view->epoch, i - 1};
         say(&cluster, DNS, HOST, &HM_MSG(feed_event, .feed = 1, .event = event));
         event.members_position = view->members_position + i;
         say(&cluster, DNS, HOST, &HM_MSG(feed_event, .feed = 0, .event = event));
@@ -167,8 +167,8 @@ static void lie(struct cluster *cluster, size_t to, const struct hm_message *bod
                                  .epoch = view->epoch,
                                  .members_position = position + i,
                                  .body = hm_buf_view(&bytes)};
-        struct hm_place after = {view->epoch, position + i - 1};
-        struct hm_place latest = {view->epoch, position + i};
+        struct hm_feed_position after = {view->epoch, position + i - 1};
+        struct hm_feed_position latest = {view->epoch, position + i};
         say(cluster, to, HOST, &HM_MSG(feed_event, .event = event));
         say(cluster, to, HOST,
             &HM_MSG(feed_range, .after = after, .events = &event, .events_count = 1,
@@ -193,7 +193,7 @@ TEST(test_a_host_gives_itself_no_roles)
     liar.id.bytes[0]++;
     for (uint8_t side = 0; side < 8; side++) {
         say(&cluster, DNS, HOST,
-            &HM_MSG(slice_tell, .ring = side / 2, .forward = side % 2,
+            &HM_MSG(neighbors_reply, .ring = side / 2, .forward = side % 2,
                     .position = hm_node_view(cluster.nodes[DNS])->members_position,
                     .members = &liar, .members_count = 1));
     }
@@ -297,7 +297,7 @@ TEST(test_a_host_leaves_time_for_requests)
     begin(&cluster);
     struct hm_addr from = addr_of(HOST);
     const struct hm_message query = HM_MSG(version_query, .host = id_of(&cluster, OTHER));
-    hm_node_took(cluster.nodes[DNS], &from, 600000);
+    hm_node_charge_time(cluster.nodes[DNS], &from, 600000);
     size_t sent = cluster.sent;
     say(&cluster, DNS, HOST, &query);
     assert_int_equal(cluster.sent, sent);
@@ -324,15 +324,15 @@ TEST(test_a_host_leaves_memory_for_answers)
     hm_buf_append(&payload, addr.ip, 4);
     hm_put_varint(&payload, addr.port);
     hm_message_encode(&payload, &HM_MSG(events_query));
-    size_t before = node->acts.bytes.size;
+    size_t before = node->actions.bytes.size;
     receive_frame(node, cluster.now, &addr, true, cluster.cluster_ids[0], hm_buf_view(&payload));
-    size_t answer = node->acts.bytes.size - before;
+    size_t answer = node->actions.bytes.size - before;
     assert_true(answer > 500);
-    for (size_t asked = 0; asked < (32u << 20); asked += answer) {
+    for (size_t requested = 0; requested < (32u << 20); requested += answer) {
         receive_frame(node, cluster.now, &addr, true, cluster.cluster_ids[0],
                       hm_buf_view(&payload));
     }
-    assert_in_range(node->acts.bytes.size, 16u << 20, 24u << 20);
+    assert_in_range(node->actions.bytes.size, 16u << 20, 24u << 20);
     drain(&cluster, 0);
     hm_buf_fini(&payload);
     finish(&cluster);
@@ -515,7 +515,7 @@ TEST(test_role_dc_writes_only_its_own_records_of_a_zone)
 }
 
 /* Is a packet with this text on its way to the node? */
-static bool is_told(const struct cluster *cluster, size_t number, const char *text)
+static bool is_reported(const struct cluster *cluster, size_t number, const char *text)
 {
     return HM_FIND(cluster->packets, cluster->packet_count, packet,
                    packet->to.ip[3] == number + 1 &&
@@ -524,33 +524,33 @@ static bool is_told(const struct cluster *cluster, size_t number, const char *te
 
 TEST(test_a_host_reads_no_values)
 {
-    const size_t askers[] = {HOST, DNS};
+    const size_t requesters[] = {HOST, DNS};
     struct cluster cluster;
     struct hm_buf clock = {0};
     begin(&cluster);
     size_t leader = leader_of(&cluster);
     assert_true(writes(&cluster, (leader + 1) % 3, "http.keys", "shop/password", "hunter2"));
-    for (size_t i = 0; i < HM_COUNT(askers); i++) {
-        say(&cluster, leader, askers[i], &HM_MSG(events_query, .call = 7));
-        assert_true(is_told(&cluster, askers[i], "shop/password"));
-        assert_int_equal(is_told(&cluster, askers[i], "hunter2"), askers[i] == DNS);
+    for (size_t i = 0; i < HM_COUNT(requesters); i++) {
+        say(&cluster, leader, requesters[i], &HM_MSG(events_query, .call = 7));
+        assert_true(is_reported(&cluster, requesters[i], "shop/password"));
+        assert_int_equal(is_reported(&cluster, requesters[i], "hunter2"), requesters[i] == DNS);
     }
     hm_message_encode(&clock, &HM_MSG(leader_query, .role = hm_name_of("http")));
     say(&cluster, leader, HOST,
         &HM_MSG(log_query, .call = 8, .name = hm_name_of("events"), .data = hm_buf_view(&clock)));
-    assert_true(is_told(&cluster, HOST, "requires a node with role http"));
+    assert_true(is_reported(&cluster, HOST, "requires a node with role http"));
     hm_buf_fini(&clock);
     finish(&cluster);
 }
 
 /* ---- questions that are passed on ---- */
 
-static struct hm_id asker;
+static struct hm_id requester;
 static bool may_command;
 
 static void note_asker(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
-    asker = question->from;
+    requester = question->from;
     may_command = hm_module_may_command(ctx, question);
 }
 
@@ -575,22 +575,23 @@ TEST(test_a_forwarder_lends_no_permissions)
     size_t judge = start(&cluster, "j1", &judge_module, false);
     run_for(&cluster, 3000);
     struct hm_message ask =
-        HM_MSG(role_ask, .call = 7, .role = hm_name_of("judge"), .timeout_ms = 1000);
-    const size_t askers[] = {HOST, DNS};
-    for (size_t i = 0; i < HM_COUNT(askers); i++) {
-        struct hm_id id = id_of(&cluster, askers[i]);
+        HM_MSG(role_call, .call = 7, .role = hm_name_of("judge"), .timeout_ms = 1000);
+    const size_t requesters[] = {HOST, DNS};
+    for (size_t i = 0; i < HM_COUNT(requesters); i++) {
+        struct hm_id id = id_of(&cluster, requesters[i]);
         for (size_t by = 0; by < 4; by++) { /* the control nodes, and itself */
-            asker = (struct hm_id){{0}};
-            say(&cluster, by == 3 ? judge : by, askers[i], &ask);
+            requester = (struct hm_id){{0}};
+            say(&cluster, by == 3 ? judge : by, requesters[i], &ask);
             run_for(&cluster, 100);
-            assert_true(hm_id_equal(&asker, &id));
-            assert_int_equal(may_command, askers[i] == DNS);
+            assert_true(hm_id_equal(&requester, &id));
+            assert_int_equal(may_command, requesters[i] == DNS);
         }
     }
     /* Nobody but a control node says who asks. */
     struct hm_id host = id_of(&cluster, HOST);
-    say_as(&cluster, judge, HOST, HOST, &ask, &HM_MSG(asked_by, .asker = id_of(&cluster, 0)));
-    assert_true(hm_id_equal(&asker, &host));
+    say_as(&cluster, judge, HOST, HOST, &ask,
+           &HM_MSG(call_origin, .requester = id_of(&cluster, 0)));
+    assert_true(hm_id_equal(&requester, &host));
     assert_false(may_command);
     finish(&cluster);
 }

@@ -96,14 +96,14 @@ static void submit_numbered(struct flood *flood, const struct hm_message *reques
 static void send_unanswered_request(struct flood *flood)
 {
     say(&flood->cluster, flood->leader, flood->attacker,
-        &HM_MSG(role_ask, .call = flood->number, .role = hm_name_of("host"),
+        &HM_MSG(role_call, .call = flood->number, .role = hm_name_of("host"),
                 .node = flood->attacker.id));
 }
 
 TEST(test_a_flood_of_requests)
 {
     struct flood flood;
-    begin_flood(&flood, HM_MSG_role_ask, HM_QUOTA_REQUESTS);
+    begin_flood(&flood, HM_MSG_role_call, HM_QUOTA_REQUESTS);
     const struct hm_calls *calls = &flood.cluster.nodes[flood.leader]->calls;
     size_t before = calls->count;
     send_many(&flood, send_unanswered_request, 20000);
@@ -191,13 +191,13 @@ static void send_list_request(struct flood *flood)
     memcpy(&sender.key.bytes[8], &flood->number, sizeof flood->number);
     sender.id = sender.key;
     say(&flood->cluster, flood->leader, sender,
-        &HM_MSG(trusted_ask, .cluster = view_of(&flood->cluster, DNS)->cluster));
+        &HM_MSG(trusted_query, .cluster = view_of(&flood->cluster, DNS)->cluster));
 }
 
 TEST(test_a_flood_of_requests_for_notices)
 {
     struct flood flood;
-    begin_flood(&flood, HM_MSG_trusted_ask, HM_QUOTA_NOTICES);
+    begin_flood(&flood, HM_MSG_trusted_query, HM_QUOTA_NOTICES);
     send_many(&flood, send_list_request, 20000);
     assert_int_equal(count_packets(&flood.cluster, OUTSIDE, HM_MSG_trusted_nodes), 1);
     assert_heap_growth(&flood, MIB / 4);
@@ -323,12 +323,12 @@ static uint64_t send_keepalive(struct flood *flood, const struct hm_node_key *ke
         HM_MSG(keepalive, .call = 1, .cluster = keeper->cluster, .challenge = challenge,
                .name = hm_name_of(name), .version = {1, 2}, .lease_ms = 60000,
                .config = hm_buf_view(&config));
-    struct hm_letter letter = hm_endorsement_of_keepalive(&keepalive);
-    hm_endorsement_sign(key, &letter, &arena);
+    struct hm_endorsement endorsement = hm_endorsement_of_keepalive(&keepalive);
+    hm_endorsement_sign(key, &endorsement, &arena);
     hm_buf_append(&payload, id.bytes, sizeof id.bytes);
     hm_put_u8(&payload, 0);
     hm_message_encode(&payload, &keepalive);
-    hm_message_encode(&payload, &HM_MSG(signed_letter, letter));
+    hm_message_encode(&payload, &HM_MSG(signed_endorsement, endorsement));
     size_t first = cluster->packet_count;
     hm_node_receive_unbound(keeper, cluster->now, &addr, 0, hm_buf_view(&payload));
     drain(cluster, DNS);

@@ -21,32 +21,32 @@ struct survivor {
     uint64_t mark; /* what its frames say of its cluster and generation */
 };
 
-static void do_ops(struct survivor *survivor, const struct hm_io_action *act)
+static void do_ops(struct survivor *survivor, const struct hm_io_action *action)
 {
     survivor->disk_waits =
         survivor->last_log && hm_named_logs_find(survivor->node, survivor->last_log);
     if (survivor->disk_waits) {
         return;
     }
-    for (size_t i = 0; i < act->op_count && !survivor->disk_fails; i++) {
-        assert_int_equal(disk_do(&survivor->disk, &act->ops[i]), HM_OK);
+    for (size_t i = 0; i < action->op_count && !survivor->disk_fails; i++) {
+        assert_int_equal(disk_do(&survivor->disk, &action->ops[i]), HM_OK);
     }
-    hm_node_disk_done(survivor->node, survivor->now, act->number,
+    hm_node_disk_done(survivor->node, survivor->now, action->number,
                       survivor->disk_fails ? HM_IO : HM_OK);
 }
 
 static void drain_acts(struct survivor *survivor)
 {
-    struct hm_io_action act;
-    while (hm_node_output(survivor->node, &act)) {
-        note_reach_call(&act, &survivor->reach_call);
-        if (act.kind == HM_IO_ACTION_REPLY) {
+    struct hm_io_action action;
+    while (hm_node_output(survivor->node, &action)) {
+        note_reach_call(&action, &survivor->reach_call);
+        if (action.kind == HM_IO_ACTION_REPLY) {
             hm_buf_clear(&survivor->reply);
-            hm_buf_append(&survivor->reply, act.bytes.data, act.bytes.size);
-        } else if (act.kind == HM_IO_ACTION_CLUSTER) {
-            survivor->mark = act.number;
-        } else if (act.kind == HM_IO_ACTION_DISK && !survivor->disk_waits) {
-            do_ops(survivor, &act);
+            hm_buf_append(&survivor->reply, action.bytes.data, action.bytes.size);
+        } else if (action.kind == HM_IO_ACTION_CLUSTER) {
+            survivor->mark = action.number;
+        } else if (action.kind == HM_IO_ACTION_DISK && !survivor->disk_waits) {
+            do_ops(survivor, &action);
         }
     }
 }
@@ -88,7 +88,7 @@ static void ask_to_recover(struct survivor *survivor)
 
 /* The answer to a recovery has this status, and in its reason these words. The epoch that it
  * begins. */
-static uint64_t told(const struct survivor *survivor, enum hm_status status, const char *words)
+static uint64_t reported(const struct survivor *survivor, enum hm_status status, const char *words)
 {
     struct hm_arena arena = {0};
     struct hm_message message;
@@ -105,7 +105,7 @@ static uint64_t told(const struct survivor *survivor, enum hm_status status, con
 
 static uint64_t told_epoch(const struct survivor *survivor)
 {
-    return told(survivor, HM_OK, "");
+    return reported(survivor, HM_OK, "");
 }
 
 /* A control plane of one. */
@@ -185,7 +185,7 @@ TEST(test_a_recovery_that_the_disk_does_not_take)
         boot_survivor(&survivor);
         survivor.disk_fails = true;
         ask_to_recover(&survivor);
-        told(&survivor, HM_IO, "cannot write to the disk");
+        reported(&survivor, HM_IO, "cannot write to the disk");
         if (works_again) {
             survivor.disk_fails = false;
             tick_for(&survivor, 3000);

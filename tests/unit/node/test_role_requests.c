@@ -84,7 +84,7 @@ static const struct hm_module relay_module = {.abi = HM_MODULE_ABI,
 
 static void ask_relay(struct cluster *cluster, size_t number, uint32_t what, struct hm_bytes body)
 {
-    struct hm_message message = HM_MSG(role_ask, .role = hm_name_of("relay"), .timeout_ms = 4000,
+    struct hm_message message = HM_MSG(role_call, .role = hm_name_of("relay"), .timeout_ms = 4000,
                                        .number = what, .body = body);
     tell(cluster, number, &message);
 }
@@ -148,7 +148,7 @@ TEST(test_a_role_gets_no_answer_that_is_too_large)
     expect_answer(&cluster, HM_TOO_LARGE, "too large");
 
     /* Nor does a command, to which a control node passes the answer on. */
-    tell(&cluster, 0, &HM_MSG(role_ask, .role = hm_name_of("relay"), .number = SILENCE));
+    tell(&cluster, 0, &HM_MSG(role_call, .role = hm_name_of("relay"), .number = SILENCE));
     say(&cluster, 0, voice_of(&cluster, relay),
         &HM_MSG(answer, .call = cluster.nodes[0]->calls.last_id,
                 .data = {bytes, HM_MODULE_REQUEST_BYTES_MAX + 1}));
@@ -169,7 +169,7 @@ TEST(test_a_role_that_takes_no_messages)
     run_for(&cluster, 3000);
     for (size_t i = 0; i < cluster.count; i++) {
         struct hm_message message =
-            HM_MSG(role_ask, .role = hm_name_of("mute"), .timeout_ms = 4000, .number = 1);
+            HM_MSG(role_call, .role = hm_name_of("mute"), .timeout_ms = 4000, .number = 1);
         tell(&cluster, i, &message);
         expect_answer(&cluster, HM_NOT_FOUND, "does not accept messages");
     }
@@ -227,7 +227,7 @@ TEST(test_the_request_table_restricts_each_sender)
     run_for(&cluster, 3000);
     for (uint32_t number = FOR_CLIENTS; number <= UNLISTED; number++) {
         struct hm_message request =
-            HM_MSG(role_ask, .role = hm_name_of("guarded"), .timeout_ms = 4000, .number = number);
+            HM_MSG(role_call, .role = hm_name_of("guarded"), .timeout_ms = 4000, .number = number);
         tell(&cluster, HOST, &request);
         expect_answer(&cluster,
                       number == FOR_CLIENTS ? HM_OK
@@ -242,7 +242,7 @@ TEST(test_the_request_table_restricts_each_sender)
         HM_LOCAL(hm_buf, bytes);
         hm_message_encode(&bytes, &request);
         guarded_calls = 0;
-        hm_node_cluster_asked(cluster.nodes[guard], cluster.now, 1, hm_buf_view(&bytes));
+        hm_node_cluster_request(cluster.nodes[guard], cluster.now, 1, hm_buf_view(&bytes));
         drain(&cluster, guard);
         assert_int_equal(guarded_calls, number == FOR_OTHER_CLUSTERS);
     }
@@ -283,10 +283,10 @@ TEST(test_nodes_of_this_release_are_queried_first)
     start(&cluster, "r2", &older, false);
     cluster.feature = 0;
     start(&cluster, "r3", &relay_module, false);
-    size_t asker = start(&cluster, "c4", &control_module, false);
+    size_t requester = start(&cluster, "c4", &control_module, false);
     run_for(&cluster, 3000);
     for (size_t i = 0; i < 5; i++) {
-        ask_role(&cluster, asker, RELAY, "dns");
+        ask_role(&cluster, requester, RELAY, "dns");
         expect_answer(&cluster, HM_OK, "d");
     }
     finish(&cluster);
@@ -341,8 +341,8 @@ TEST(test_a_module_queries_its_node)
     ask_relay(&cluster, relay, COMMAND, hm_buf_view(&command));
     expect_answer(&cluster, HM_NOT_FOUND, "run it on a node with the host role");
     /* From another node such a message is nothing. */
-    struct hm_message forged = {.kind = HM_MSG_role_ask,
-                                .role_ask = {.body = hm_buf_view(&command)}};
+    struct hm_message forged = {.kind = HM_MSG_role_call,
+                                .role_call = {.body = hm_buf_view(&command)}};
     tell(&cluster, relay, &forged);
     expect_answer(&cluster, HM_NOT_FOUND, "");
     hm_buf_fini(&command);

@@ -49,18 +49,18 @@ static struct hm_token sign_token(const struct hm_root_key *root, struct hm_labe
 }
 
 /* Decodes the letter in `bytes` into `arena`, and empties `bytes`. */
-static struct hm_letter take_letter(struct hm_buf *bytes, struct hm_arena *arena)
+static struct hm_endorsement take_letter(struct hm_buf *bytes, struct hm_arena *arena)
 {
     struct hm_message message;
     assert_int_equal(hm_message_decode_only(hm_arena_copy(arena, hm_buf_view(bytes)),
-                                            HM_MSG_signed_letter, arena, &message),
+                                            HM_MSG_signed_endorsement, arena, &message),
                      HM_OK);
     hm_buf_clear(bytes);
-    return message.signed_letter.letter;
+    return message.signed_endorsement.endorsement;
 }
 
-static struct hm_letter letter_of(const struct hm_token *token, struct hm_node_key key,
-                                  struct hm_arena *arena)
+static struct hm_endorsement letter_of(const struct hm_token *token, struct hm_node_key key,
+                                       struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, bytes);
     hm_endorsement_put_token(token, &key, &bytes);
@@ -69,12 +69,12 @@ static struct hm_letter letter_of(const struct hm_token *token, struct hm_node_k
 
 /* True: the sender's key, or the letter's key, is authorized afterwards. */
 static bool is_admitted_by(struct cluster *cluster, struct voice from, const char *name,
-                           struct hm_letter letter)
+                           struct hm_endorsement endorsement)
 {
     struct hm_message join = join_of(cluster, from, name, &host_role);
-    say_both(cluster, leader_of(cluster), from, &join, &HM_MSG(signed_letter, letter));
+    say_both(cluster, leader_of(cluster), from, &join, &HM_MSG(signed_endorsement, endorsement));
     run_for(cluster, 100);
-    return is_permitted(cluster, from.key, NULL) || is_permitted(cluster, letter.key, NULL);
+    return is_permitted(cluster, from.key, NULL) || is_permitted(cluster, endorsement.key, NULL);
 }
 
 static uint64_t entries(const struct cluster *cluster)
@@ -93,13 +93,14 @@ TEST(test_forged_endorsements_admit_no_node)
     begin(&cluster);
     hm_root_key_init(&other_root, (uint8_t[HM_KEY_BYTES]){1});
     struct hm_node_key key = new_key(1);
-    struct voice outside = stranger(1);
+    struct voice outside = unknown_peer(1);
     struct hm_token online = create_token(&cluster, 1, 10);
     struct hm_token offline = sign_token(test_root(), &host_role);
     struct hm_token foreign = sign_token(&other_root, &host_role);
     struct hm_token unknown = {.seed = {2}};
-    struct hm_letter bad[9] = {letter_of(&unknown, key, &arena), letter_of(&foreign, key, &arena),
-                               letter_of(&online, new_key(2), &arena)};
+    struct hm_endorsement bad[9] = {letter_of(&unknown, key, &arena),
+                                    letter_of(&foreign, key, &arena),
+                                    letter_of(&online, new_key(2), &arena)};
     bad[3] = bad[4] = bad[0];
     bad[3].signer = public_of(&online, &arena);
     bad[4].certificate = hm_token_certificate(&offline);
@@ -114,9 +115,9 @@ TEST(test_forged_endorsements_admit_no_node)
     bad[8] = take_letter(&bytes, &arena);
     bad[8].key = key.id;
     uint64_t before = entries(&cluster);
-    HM_EACH(bad, HM_COUNT(bad), letter) {
-        assert_false(is_admitted_by(&cluster, outside, "new", *letter));
-        assert_false(is_admitted_by(&cluster, outside, "h1-nginx", *letter));
+    HM_EACH(bad, HM_COUNT(bad), endorsement) {
+        assert_false(is_admitted_by(&cluster, outside, "new", *endorsement));
+        assert_false(is_admitted_by(&cluster, outside, "h1-nginx", *endorsement));
     }
     struct voice host = voice_of(&cluster, HOST);
     submit(&cluster, leader_of(&cluster), host, host.id,
@@ -133,11 +134,11 @@ TEST(test_no_key_joins_under_the_id_of_another_key)
     struct cluster cluster;
     begin(&cluster);
     struct hm_token token = create_token(&cluster, 1, 10);
-    struct voice attacker = {stranger(1).id, stranger(2).key, addr_of(OUTSIDE)};
+    struct voice attacker = {unknown_peer(1).id, unknown_peer(2).key, addr_of(OUTSIDE)};
     assert_false(is_admitted_by(&cluster, attacker, "new", letter_of(&token, new_key(1), &arena)));
     assert_false(is_admitted_by(&cluster, attacker, "new", letter_of(&token, new_key(2), &arena)));
     assert_true(
-        is_admitted_by(&cluster, stranger(2), "new", letter_of(&token, new_key(2), &arena)));
+        is_admitted_by(&cluster, unknown_peer(2), "new", letter_of(&token, new_key(2), &arena)));
     finish(&cluster);
 }
 
@@ -145,7 +146,7 @@ TEST(test_the_cluster_key_alone_writes_nothing_into_the_log)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct voice outside = stranger(1);
+    struct voice outside = unknown_peer(1);
     struct hm_message join = join_of(&cluster, outside, "new", &host_role);
     uint64_t before = entries(&cluster);
     for (size_t to = 0; to < 3; to++) {
@@ -166,7 +167,7 @@ TEST(test_a_revoked_host_does_not_return)
     begin(&cluster);
     size_t leader = leader_of(&cluster);
     struct hm_token token = create_token(&cluster, 2, 10);
-    struct hm_letter letter = letter_of(&token, *key_of(&cluster, HOST), &arena);
+    struct hm_endorsement endorsement = letter_of(&token, *key_of(&cluster, HOST), &arena);
     struct voice revoked = voice_of(&cluster, HOST);
     revoke_node(&cluster, HOST);
     uint64_t before = entries(&cluster);
@@ -174,7 +175,7 @@ TEST(test_a_revoked_host_does_not_return)
         struct hm_message join = join_of(&cluster, revoked, "h9", &host_role);
         say(&cluster, leader, revoked, &join);
         submit(&cluster, leader, revoked, revoked.id, &HM_MSG(request_join, join.join.member));
-        assert_false(is_admitted_by(&cluster, revoked, "h9", letter));
+        assert_false(is_admitted_by(&cluster, revoked, "h9", endorsement));
         struct voice helper = voice_of(&cluster, OTHER);
         join.join.hops = 1;
         say(&cluster, leader, helper, &join);
@@ -210,7 +211,8 @@ TEST(test_the_machines_of_one_token_remove_only_the_dead)
         run_for(&cluster, 1000);
         assert_non_null(member_with(&cluster, id_of(&cluster, number)));
     }
-    struct hm_failure_decision *decision = &cluster.nodes[leader_of(&cluster)]->failures->decision;
+    struct hm_failure_decision *decision =
+        &cluster.nodes[leader_of(&cluster)]->member_removal->decision;
     static struct hm_peer family[8];
     for (size_t i = 0; i < HM_COUNT(family); i++) {
         size_t number = OUTSIDE - 1 - i;
@@ -264,7 +266,7 @@ static enum hm_status send_enrollment(struct cluster *cluster, size_t member,
                                      {key.public_key, sizeof key.public_key},
                                      hm_name_of((char[]){(char)('a' + number), 0}),
                                      .challenge = challenge));
-    hm_enroll_ask(token, (uint8_t[HM_ENROLL_SECRET_BYTES]){1}, hm_buf_view(&body), frame);
+    hm_enroll_build_request(token, (uint8_t[HM_ENROLL_SECRET_BYTES]){1}, hm_buf_view(&body), frame);
     key = new_key(signer);
     hm_enroll_prove(key.secret, frame);
     hm_buf_clear(&cluster->enrolled);
@@ -308,7 +310,7 @@ TEST(test_any_member_forwards_an_enrollment)
     assert_int_equal(enroll(&cluster, DNS, &token, 1, 1), HM_OK);
     assert_int_equal(enroll(&cluster, (leader_of(&cluster) + 1) % 3, &token, 2, 2), HM_OK);
     assert_int_equal(enroll(&cluster, leader_of(&cluster), &token, 3, 3), HM_DENIED);
-    assert_true(is_permitted(&cluster, stranger(1).key, "host"));
+    assert_true(is_permitted(&cluster, unknown_peer(1).key, "host"));
     token = create_token(&cluster, 2, 1);
     cluster.dead[1] = cluster.dead[2] = true;
     assert_int_equal(enroll(&cluster, HOST, &token, 3, 3), HM_NO_QUORUM);

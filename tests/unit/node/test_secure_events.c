@@ -35,7 +35,7 @@ static uint64_t position_at(const struct cluster *cluster, size_t number, uint8_
 static bool is_taken(struct cluster *cluster, const struct way *way, struct hm_event event)
 {
     const struct hm_feed *feed = &cluster->nodes[way->to]->feeds[way->feed];
-    struct hm_place before = feed->place;
+    struct hm_feed_position before = feed->place;
     struct voice from = voice_of(cluster, way->from);
     say(cluster, way->to, from, &HM_MSG(feed_event, .feed = way->feed, .event = event));
     say(cluster, way->to, from,
@@ -136,7 +136,7 @@ TEST(test_forgeries_do_not_hide_a_revocation)
         struct hm_event event = next_event(&cluster, OTHER, HM_FEED_MEMBERS, &lie, &plain);
         event = signed_by(key_of(&cluster, 0), 1, &event, &body);
         for (int i = 0; i < 20; i++) {
-            say(&cluster, OTHER, stranger(1), &HM_MSG(feed_event, .event = event));
+            say(&cluster, OTHER, unknown_peer(1), &HM_MSG(feed_event, .event = event));
         }
         if (round == 20) {
             revoke_node(&cluster, DNS);
@@ -160,9 +160,9 @@ static void give_false_copy(struct cluster *cluster)
     struct hm_record record = {
         .scope = hm_name_of("dns.zone_records"), .key = hm_bytes_of_text("login"), .index = 1};
     say(cluster, DNS, voice_of(cluster, OTHER_DNS),
-        &HM_MSG(records_page, .call = node->bootstrap->call, .records = &record, .records_count = 1,
-                .last = true,
-                .state_place = {node->view->epoch, node->view->state_position + 100}));
+        &HM_MSG(records_page, .call = node->initial_sync->call, .records = &record,
+                .records_count = 1, .last = true,
+                .state_feed_position = {node->view->epoch, node->view->state_position + 100}));
 }
 
 /* The other DNS server says that there are events which it does not hold any more. */
@@ -179,13 +179,13 @@ TEST(test_a_node_with_a_copy_borrows_none)
         run_for(&cluster, 20);
         say(&cluster, DNS, other, &HM_MSG(feed_behind, HM_FEED_STATE));
         run_for(&cluster, 1);
-        assert_true(node->bootstrap->behind);
+        assert_true(node->initial_sync->behind);
         for (int i = 0; i < 100; i++) {
             give_false_copy(&cluster);
             assert_false(has_false_record(&cluster));
             run_for(&cluster, 50);
         }
-        assert_int_equal(node->bootstrap->retry_at != HM_NEVER, is_down);
+        assert_int_equal(node->initial_sync->retry_at != HM_NEVER, is_down);
         finish(&cluster);
     }
 }
@@ -202,11 +202,11 @@ static void lend_members(struct cluster *cluster)
     restart(cluster, DNS);
     run_for(cluster, 1500);
     uint64_t call =
-        hm_joining_ask(cluster->nodes[DNS], &(struct hm_peer){.addr = addr_of(OTHER_DNS)});
+        hm_joining_send(cluster->nodes[DNS], &(struct hm_peer){.addr = addr_of(OTHER_DNS)});
     say(cluster, DNS, voice_of(cluster, OTHER_DNS),
         &HM_MSG(joined, .call = call, .cluster = view_of(cluster, 0)->cluster, .members = members,
                 .members_count = 2, .total = 7,
-                .members_place = {view_of(cluster, 0)->epoch, 500}));
+                .members_feed_position = {view_of(cluster, 0)->epoch, 500}));
     run_for(cluster, 10);
     give_false_copy(cluster);
 }
@@ -235,14 +235,14 @@ TEST(test_a_node_that_a_quorum_denies_the_records_borrows_none)
     lend_members(&cluster);
     struct hm_message denial = HM_MSG(records_page, .call = UINT64_MAX, .status = HM_DENIED);
     say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &denial);
-    assert_int_equal(cluster.nodes[DNS]->bootstrap->retry_at, HM_NEVER);
+    assert_int_equal(cluster.nodes[DNS]->initial_sync->retry_at, HM_NEVER);
     cluster.nodes[DNS]->provenance.records =
         HM_STATE_FROM_DISK; /* as when it has gone on from its disk */
     say(&cluster, DNS, voice_of(&cluster, 0), &denial);
     for (int i = 0; i < 100; i++) {
         give_false_copy(&cluster);
         run_for(&cluster, 50);
-        assert_int_not_equal(cluster.nodes[DNS]->bootstrap->retry_at, HM_NEVER);
+        assert_int_not_equal(cluster.nodes[DNS]->initial_sync->retry_at, HM_NEVER);
     }
     finish(&cluster);
 }
@@ -297,7 +297,7 @@ TEST(test_a_refused_node_keeps_no_unverified_state)
             run_for(&cluster, 1500);
         }
         struct hm_node *node = cluster.nodes[DNS];
-        uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
+        uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = control.addr});
         say(&cluster, DNS, control, &HM_MSG(joined, .call = call, .status = HM_NAME_TAKEN));
         say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
             &HM_MSG(joined, .call = call, .cluster = node->cluster, .members = &own,
@@ -314,7 +314,7 @@ TEST(test_a_borrower_that_was_lent_a_false_generation_starts_again)
     begin(&cluster);
     set_control_down(&cluster, true);
     lend_members(&cluster);
-    hm_generation_take(cluster.nodes[DNS], 1);
+    hm_generation_adopt(cluster.nodes[DNS], 1);
     set_control_down(&cluster, false);
     run_for(&cluster, 5000);
     assert_int_equal(cluster.nodes[DNS]->phase, HM_PHASE_STOPPED);
@@ -342,7 +342,7 @@ TEST(test_a_join_that_is_passed_on_gets_no_digest)
     struct cluster cluster;
     begin(&cluster);
     struct hm_node *node = cluster.nodes[DNS];
-    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+    uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
     size_t sent = cluster.packet_count;
     say(&cluster, 0, voice_of(&cluster, OTHER_DNS),
         &HM_MSG(join, .call = call, .cluster = node->cluster, .hops = 1,
@@ -362,7 +362,7 @@ TEST(test_a_host_that_abandoned_its_feed_restarts_it)
     struct hm_node *node = cluster.nodes[OTHER];
     set_control_down(&cluster, true);
     hm_phase_enter(node, HM_PHASE_JOINING, "test");
-    say(&cluster, OTHER, stranger(1),
+    say(&cluster, OTHER, unknown_peer(1),
         &HM_MSG(feed_news, HM_FEED_MEMBERS, {node->view->epoch, 5000}));
     assert_true(node->feeds[HM_FEED_MEMBERS].gave_up);
     hm_phase_enter(node, HM_PHASE_ADOPTING, "test");
@@ -377,7 +377,7 @@ TEST(test_no_node_has_an_answer_sent_to_another)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct voice nobody = {.key = stranger(1).key, .addr = addr_of(OTHER)};
+    struct voice nobody = {.key = unknown_peer(1).key, .addr = addr_of(OTHER)};
     uint64_t warnings = cluster.warnings;
     say(&cluster, 0, nobody, &HM_MSG(ping));
     run_for(&cluster, 100);
@@ -428,12 +428,12 @@ TEST(test_a_host_whose_pulls_no_node_answers_queries_the_control_plane)
     struct cluster cluster;
     begin(&cluster);
     struct hm_node *node = cluster.nodes[OTHER];
-    assert_true(node->slices->fresh_at > cluster.now + 60000);
-    uint64_t call = node->slices->fresh_call;
-    say(&cluster, OTHER, stranger(1),
+    assert_true(node->known_members->fresh_at > cluster.now + 60000);
+    uint64_t call = node->known_members->fresh_call;
+    say(&cluster, OTHER, unknown_peer(1),
         &HM_MSG(feed_news, HM_FEED_MEMBERS, {node->view->epoch, node->view->members_position + 1}));
     run_for(&cluster, 15000);
-    assert_true(node->slices->fresh_call > call);
+    assert_true(node->known_members->fresh_call > call);
     assert_int_equal(node->phase, HM_PHASE_MEMBER);
     finish(&cluster);
 }
@@ -446,12 +446,12 @@ TEST(test_joins_requested_by_others_bring_no_fresh_partial_view)
     struct hm_node *node = cluster.nodes[DNS];
     hm_known_members_want_fresh(node, 0);
     run_for(&cluster, 3000);
-    hm_ms renewal = node->slices->fresh_at;
+    hm_ms renewal = node->known_members->fresh_at;
     assert_true(renewal > cluster.now + 60000);
     say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
-        &HM_MSG(moved_ask, .call = node->slices->fresh_call));
+        &HM_MSG(moved_query, .call = node->known_members->fresh_call));
     run_for(&cluster, 1000);
-    assert_int_equal(node->slices->fresh_at, renewal);
+    assert_int_equal(node->known_members->fresh_at, renewal);
     finish(&cluster);
 }
 
@@ -461,12 +461,12 @@ TEST(test_a_forged_probe_brings_no_fresh_partial_view)
     begin(&cluster);
     struct hm_node *node = cluster.nodes[DNS];
     run_for(&cluster, 3000);
-    hm_ms renewal = node->slices->fresh_at;
+    hm_ms renewal = node->known_members->fresh_at;
     struct voice forger = in_name_of(&cluster, 0);
     forger.by_datagram = true;
     say(&cluster, DNS, forger, &HM_MSG(ping, .members = {node->view->epoch, 1000000}));
     run_for(&cluster, 1000);
-    assert_int_equal(node->slices->fresh_at, renewal);
+    assert_int_equal(node->known_members->fresh_at, renewal);
     finish(&cluster);
 }
 
@@ -479,7 +479,7 @@ static size_t cost_of_join(struct cluster *cluster, struct voice from)
     size_t before = cluster->packet_count;
     say(cluster, leader, from,
         &HM_MSG(join, .call = 7, .member = *member_with(cluster, id), .cluster = node->cluster,
-                .told = {node->view->epoch, 1}));
+                .reported = {node->view->epoch, 1}));
     return HM_SUM(cluster->packets + before, cluster->packet_count - before, one, one->bytes.size);
 }
 
@@ -515,10 +515,10 @@ TEST(test_a_join_in_the_name_of_another_gives_it_no_partial_view)
     hm_known_members_want_fresh(node, 0);
     run_for(&cluster, 1000);
     hm_known_members_want_fresh(node, 0);
-    hm_ms planned = node->slices->fresh_at = cluster.now + 1000; /* as after a second leap */
-    join.join.call = node->slices->fresh_call;
+    hm_ms planned = node->known_members->fresh_at = cluster.now + 1000; /* as after a second leap */
+    join.join.call = node->known_members->fresh_call;
     say(&cluster, leader_of(&cluster), in_name_of(&cluster, OTHER), &join);
     run_for(&cluster, 100);
-    assert_int_equal(node->slices->fresh_at, planned);
+    assert_int_equal(node->known_members->fresh_at, planned);
     finish(&cluster);
 }

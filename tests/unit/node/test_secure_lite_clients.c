@@ -98,17 +98,17 @@ TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
     struct hm_label host = {hm_name_of("host")};
     begin(&cluster);
     admit_device(&cluster, 1, "cam");
-    struct voice node = stranger(1);
+    struct voice node = unknown_peer(1);
     struct hm_node_key key = new_key(1);
-    HM_LOCAL(hm_buf, letter);
+    HM_LOCAL(hm_buf, endorsement);
     HM_LOCAL(hm_arena, arena);
-    struct hm_message signed_letter;
+    struct hm_message signed_endorsement;
     struct hm_message join = join_of(&cluster, node, "twin", &host);
-    hm_endorsement_put_root(test_root(), &key, &letter);
-    assert_int_equal(
-        hm_message_decode_only(hm_buf_view(&letter), HM_MSG_signed_letter, &arena, &signed_letter),
-        HM_OK);
-    say_both(&cluster, leader_of(&cluster), node, &join, &signed_letter);
+    hm_endorsement_put_root(test_root(), &key, &endorsement);
+    assert_int_equal(hm_message_decode_only(hm_buf_view(&endorsement), HM_MSG_signed_endorsement,
+                                            &arena, &signed_endorsement),
+                     HM_OK);
+    say_both(&cluster, leader_of(&cluster), node, &join, &signed_endorsement);
     run_for(&cluster, 200);
     assert_true(is_permitted(&cluster, node.key, NULL));
     cluster.dead[OTHER_DNS] = true;
@@ -186,7 +186,7 @@ TEST(test_only_the_adopter_judges_a_lite_client_at_another_address)
                                    {id_of(&cluster, 1), addr_of(1)}};
     size_t passed_on = 0;
     for (size_t i = 0; i < 2; i++) {
-        struct hm_lite_leases *keeper = &cluster.nodes[i]->keeper;
+        struct hm_lite_leases *keeper = &cluster.nodes[i]->lite_leases;
         hm_lite_leases_set_candidates(keeper, cluster.now, candidates, 2);
         passed_on +=
             hm_lite_leases_input(keeper, cluster.now, &(struct hm_peer){device(1), addr_of(HOST)},

@@ -122,7 +122,7 @@ TEST(test_events_and_levels_come_by_no_datagram)
     assert_false(event_counts(&cluster, dns));
     assert_false(event_counts(&cluster, c1));
     assert_true(event_counts(&cluster, voice_of(&cluster, OTHER_DNS)));
-    const struct hm_message level = HM_MSG(level_tell, .level = HM_FEATURE_LEVEL);
+    const struct hm_message level = HM_MSG(level_reply, .level = HM_FEATURE_LEVEL);
     cluster.nodes[OTHER]->level = 0;
     say(&cluster, OTHER, c1, &level);
     say(&cluster, OTHER, in_name_of(&cluster, 0), &level);
@@ -229,7 +229,7 @@ TEST(test_no_node_claims_role_control)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct voice voices[] = {stranger(1), voice_of(&cluster, HOST), voice_of(&cluster, DNS)};
+    struct voice voices[] = {unknown_peer(1), voice_of(&cluster, HOST), voice_of(&cluster, DNS)};
     size_t last = lose_quorum(&cluster);
     HM_EACH(voices, HM_COUNT(voices), voice) {
         struct hm_message join = join_of(&cluster, *voice, "c4", &control);
@@ -243,7 +243,7 @@ TEST(test_no_node_claims_a_recovery)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct voice voices[] = {stranger(1), voice_of(&cluster, DNS), in_name_of(&cluster, 1)};
+    struct voice voices[] = {unknown_peer(1), voice_of(&cluster, DNS), in_name_of(&cluster, 1)};
     size_t last = lose_quorum(&cluster);
     struct hm_node *node = cluster.nodes[last];
     const uint64_t later = UINT64_C(1000) << 32;
@@ -304,7 +304,7 @@ TEST(test_voters_that_have_moved_find_each_other)
 /* The node asks the intruder to let it in, as when he has an address under `join`. */
 static uint64_t call_for_intruder(struct cluster *cluster, size_t number)
 {
-    return hm_joining_ask(cluster->nodes[number], &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+    return hm_joining_send(cluster->nodes[number], &(struct hm_peer){.addr = addr_of(OUTSIDE)});
 }
 
 /* A control certificate, and the place in the log of the list that it comes with. */
@@ -312,7 +312,7 @@ struct credentials {
     const struct hm_root_key *root; /* NULL: there is no certificate */
     uint64_t cluster;
     struct hm_id key;
-    struct hm_place date;
+    struct hm_feed_position date;
 };
 
 static struct credentials credentials_of(const struct cluster *cluster, struct voice from)
@@ -343,13 +343,13 @@ TEST(test_a_list_needs_a_control_certificate)
     struct hm_root_key other_root;
     begin(&cluster);
     hm_root_key_init(&other_root, (uint8_t[HM_KEY_BYTES]){9});
-    struct voice outside = stranger(1);
+    struct voice outside = unknown_peer(1);
     const struct credentials good = credentials_of(&cluster, outside);
     struct credentials bad[] = {good, good, good, good, good};
     bad[0].root = NULL;
     bad[1].root = &other_root;
     bad[2].cluster = 0;
-    bad[3].key = stranger(2).key;
+    bad[3].key = unknown_peer(2).key;
     bad[4].date = cluster.nodes[OTHER]->trust->date; /* a former control node */
     HM_EACH(bad, HM_COUNT(bad), shown) {
         assert_false(list_counts(&cluster, outside, *shown));
@@ -368,7 +368,7 @@ TEST(test_a_new_root_key_discards_the_stored_list)
     for (int is_rotated = 0; is_rotated < 2; is_rotated++) {
         struct cluster cluster;
         begin(&cluster);
-        struct voice thief = stranger(1);
+        struct voice thief = unknown_peer(1);
         struct credentials stolen = credentials_of(&cluster, thief);
         stolen.root = is_rotated ? &old_root : test_root();
         memcpy(cluster.nodes[OTHER]->config.roots.keys[0], stolen.root->public_key,
@@ -384,12 +384,12 @@ TEST(test_a_new_root_key_discards_the_stored_list)
 }
 
 /* Has the leader queued its root key for anyone, after a request of this node? */
-static bool gives_root_key(struct cluster *cluster, size_t asker)
+static bool gives_root_key(struct cluster *cluster, size_t requester)
 {
     size_t leader = leader_of(cluster);
     const uint8_t *seed = test_root()->secret;
     size_t before = cluster->packet_count;
-    say(cluster, leader, voice_of(cluster, asker),
+    say(cluster, leader, voice_of(cluster, requester),
         &HM_MSG(root_key_request, .cluster = cluster->nodes[leader]->cluster));
     return HM_FIND(cluster->packets + before, cluster->packet_count - before, packet,
                    memmem(packet->bytes.data, packet->bytes.size, seed, HM_KEY_BYTES));
@@ -429,7 +429,7 @@ static bool digest_counts(struct cluster *cluster, struct voice from, struct hm_
     digest.members = &own;
     digest.members_count = 1;
     digest.total = 1;
-    digest.members_place = (struct hm_place){view_of(cluster, 0)->epoch, 1};
+    digest.members_feed_position = (struct hm_feed_position){view_of(cluster, 0)->epoch, 1};
     say(cluster, OTHER, from, &(struct hm_message){.kind = HM_MSG_joined, .joined = digest});
     return cluster->nodes[OTHER]->phase != HM_PHASE_JOINING;
 }
@@ -533,7 +533,7 @@ TEST(test_false_records_revoke_no_control_node)
     struct cluster cluster;
     begin(&cluster);
     assert_true(event_counts(&cluster, voice_of(&cluster, OTHER_DNS)));
-    hm_message_encode(&value, &HM_MSG(permit, .revoked = true));
+    hm_message_encode(&value, &HM_MSG(authorization, .revoked = true));
     for (size_t i = 0; i < 21; i++) {
         HM_LOCAL(hm_buf, key);
         hm_buf_printf(&key, "key/%s", HM_ID_TEXT(&key_of(&cluster, i % 3)->id));
@@ -556,9 +556,9 @@ static bool secret_is_asked(struct cluster *cluster, size_t to, struct voice fro
 {
     uint64_t refusals = cluster->warnings + cluster->nodes[to]->dropped;
     say_both(cluster, to, from,
-             &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, of),
-                     .number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_PEER),
-             &HM_MSG(asked_by, id_of(cluster, OTHER_DNS)));
+             &HM_MSG(role_call, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, of),
+                     .number = HM_DNS_REQUEST_SECRET, .source = HM_SOURCE_PEER),
+             &HM_MSG(call_origin, id_of(cluster, OTHER_DNS)));
     run_for(cluster, 100);
     return cluster->warnings + cluster->nodes[to]->dropped == refusals;
 }
@@ -584,10 +584,10 @@ TEST(test_the_log_decides_who_gets_a_secret)
 /* Whoever may use the control socket would ask in the name of that node. */
 TEST(test_commands_cannot_send_peer_requests)
 {
-    static const struct hm_role_ask questions[] = {
-        {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_CLIENT},
-        {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_MODULE},
-        {.number = HM_DNS_ASK_SECRET, .source = HM_SOURCE_PEER},
+    static const struct hm_role_call questions[] = {
+        {.number = HM_DNS_REQUEST_SECRET, .source = HM_SOURCE_CLIENT},
+        {.number = HM_DNS_REQUEST_SECRET, .source = HM_SOURCE_MODULE},
+        {.number = HM_DNS_REQUEST_SECRET, .source = HM_SOURCE_PEER},
         {.number = HM_DNS_REQUEST_CHALLENGE, .source = HM_SOURCE_CLIENT},
         {.number = HM_DNS_REQUEST_CHALLENGE, .source = HM_SOURCE_MODULE},
     };
@@ -597,7 +597,7 @@ TEST(test_commands_cannot_send_peer_requests)
     begin(&cluster);
     HM_EACH(questions, HM_COUNT(questions), one) {
         tell(&cluster, 0,
-             &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .source = one->source,
+             &HM_MSG(role_call, .call = 1, .role = hm_name_of("dns"), .source = one->source,
                      .node = id_of(&cluster, OTHER_DNS), .number = one->number));
         run_for(&cluster, 100);
         assert_int_equal(
@@ -626,7 +626,7 @@ static struct hm_message command_for_dns(struct cluster *cluster)
     module.role_request = run_command;
     cluster->nodes[DNS]->modules[0].module = &module;
     commands = 0;
-    return HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, DNS),
+    return HM_MSG(role_call, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, DNS),
                   .timeout_ms = 1000);
 }
 
@@ -643,7 +643,7 @@ TEST(test_a_false_role_runs_no_command)
     tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
     cluster.nodes[DNS]->provenance.records = HM_STATE_FROM_PEER;
     say(&cluster, DNS, intruder, &ask);
-    say_both(&cluster, DNS, intruder, &ask, &HM_MSG(asked_by, id_of(&cluster, 0)));
+    say_both(&cluster, DNS, intruder, &ask, &HM_MSG(call_origin, id_of(&cluster, 0)));
     say(&cluster, 0, intruder, &ask);
     run_for(&cluster, 100);
     assert_int_equal(commands, 0);
@@ -720,7 +720,7 @@ TEST(test_a_host_lends_no_node_its_membership)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct voice ghost = stranger(1);
+    struct voice ghost = unknown_peer(1);
     const struct hm_view *view = view_of(&cluster, OTHER);
     struct hm_member member = join_of(&cluster, ghost, "ghost", &control).join.member;
     mislead(&cluster, OTHER, ghost, HM_FEED_MEMBERS, &HM_MSG(member_joined, member));
@@ -765,7 +765,7 @@ TEST(test_no_node_has_a_node_answer_itself)
     cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = true;
     tell(&cluster, DNS, &HM_MSG(log_delete, .name = hm_name_of("orders")));
     say(&cluster, DNS, intruder,
-        &HM_MSG(role_ask, .call = cluster.nodes[DNS]->calls.last_id, .role = hm_name_of("dns")));
+        &HM_MSG(role_call, .call = cluster.nodes[DNS]->calls.last_id, .role = hm_name_of("dns")));
     expect_answer(&cluster, HM_UNREACHABLE, "did not respond");
     finish(&cluster);
 }
@@ -873,9 +873,9 @@ TEST(test_the_cluster_key_alone_learns_nothing_of_checks)
     size_t follower = (leader_of(&cluster) + 1) % 3;
     struct hm_message query = HM_MSG(checks_query, .call = 1, .host = cluster.configs[HOST].name);
     size_t sent = cluster.sent;
-    say(&cluster, HOST, stranger(1), &query);
+    say(&cluster, HOST, unknown_peer(1), &query);
     cluster.now += 1000; /* the follower has no quorum now */
-    say(&cluster, follower, stranger(1), &query);
+    say(&cluster, follower, unknown_peer(1), &query);
     assert_int_equal(cluster.sent, sent);
     finish(&cluster);
 }

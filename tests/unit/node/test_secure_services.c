@@ -75,14 +75,15 @@ static void lend_record(struct cluster *cluster, struct hm_record record)
     struct hm_node *node = cluster->nodes[DNS];
     struct voice lender = voice_of(cluster, OTHER_DNS);
     say(cluster, DNS, lender,
-        &HM_MSG(
-            joined, .call = hm_joining_ask(node, &(struct hm_peer){.addr = lender.addr}),
-            .cluster = node->cluster, .members = members, .members_count = 7, .total = 7,
-            .members_place = {view_of(cluster, 0)->epoch, view_of(cluster, 0)->members_position}));
+        &HM_MSG(joined, .call = hm_joining_send(node, &(struct hm_peer){.addr = lender.addr}),
+                .cluster = node->cluster, .members = members, .members_count = 7, .total = 7,
+                .members_feed_position = {view_of(cluster, 0)->epoch,
+                                          view_of(cluster, 0)->members_position}));
     run_for(cluster, 10);
     say(cluster, DNS, lender,
-        &HM_MSG(records_page, .call = node->bootstrap->call, .records = &record, .records_count = 1,
-                .last = true, .state_place = {node->view->epoch, 1000}));
+        &HM_MSG(records_page, .call = node->initial_sync->call, .records = &record,
+                .records_count = 1, .last = true,
+                .state_feed_position = {node->view->epoch, 1000}));
     assert_true(node->provenance.records == HM_STATE_FROM_PEER);
 }
 
@@ -190,7 +191,7 @@ TEST(test_a_false_lite_client_has_limits)
     begin(&cluster);
     command(&cluster, HM_KEYS_ALLOW, "", HM_ROLE_LITE);
     expect_answer(&cluster, HM_OK, "");
-    struct hm_id id = stranger(1).id, away = id_of(&cluster, OTHER);
+    struct hm_id id = unknown_peer(1).id, away = id_of(&cluster, OTHER);
     cluster.dead[OTHER] = true;
     run_for(&cluster, 10000);
     assert_null(member_with(&cluster, away));

@@ -33,11 +33,11 @@ TEST(test_a_partial_view_makes_no_node_a_member)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct voice ghost = stranger(1);
+    struct voice ghost = unknown_peer(1);
     struct hm_member member = {.id = ghost.id, .name = hm_name_of("ghost"), .addr = ghost.addr};
     for (size_t to = DNS; to <= OTHER; to++) {
         say(&cluster, to, ghost,
-            &HM_MSG(slice_tell, .position = UINT64_C(1) << 40, .members = &member,
+            &HM_MSG(neighbors_reply, .position = UINT64_C(1) << 40, .members = &member,
                     .members_count = 1));
         assert_null(hm_members_find(&view_of(&cluster, to)->members, &ghost.id));
     }
@@ -67,7 +67,7 @@ TEST(test_a_host_queries_no_false_member_of_a_role)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct voice ghost = stranger(1);
+    struct voice ghost = unknown_peer(1);
     struct hm_label dns = {hm_name_of("dns")};
     tell_event(&cluster, OTHER, ghost,
                &HM_MSG(member_joined, join_of(&cluster, ghost, "ghost", &dns).join.member));
@@ -75,10 +75,10 @@ TEST(test_a_host_queries_no_false_member_of_a_role)
     size_t direct = 0;
     for (int i = 0; i < 40; i++) {
         tell(&cluster, OTHER,
-             &HM_MSG(role_ask, .role = dns.name, .node = i % 2 ? ghost.id : (struct hm_id){{0}}));
-        const struct hm_id *asked = &last_call(&cluster, OTHER)->peer.id;
-        assert_false(hm_id_equal(asked, &ghost.id));
-        direct += !hm_peers_is_control(cluster.nodes[0], asked);
+             &HM_MSG(role_call, .role = dns.name, .node = i % 2 ? ghost.id : (struct hm_id){{0}}));
+        const struct hm_id *requested = &last_call(&cluster, OTHER)->peer.id;
+        assert_false(hm_id_equal(requested, &ghost.id));
+        direct += !hm_peers_is_control(cluster.nodes[0], requested);
     }
     assert_true(direct > 0); /* true ones are asked without a control node */
 
@@ -98,8 +98,9 @@ TEST(test_a_report_counts_for_the_address_in_the_log_alone)
     struct hm_member moved = *member_with(&cluster, id_of(&cluster, HOST));
     moved.addr = addr_of(OUTSIDE);
     moved.joined ^= hm_hash(moved.addr.port, (struct hm_bytes){moved.addr.ip, 4});
-    tell_event(&cluster, OTHER, stranger(1), &HM_MSG(member_changed, moved));
-    struct hm_failure_decision *decision = &cluster.nodes[leader_of(&cluster)]->failures->decision;
+    tell_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, moved));
+    struct hm_failure_decision *decision =
+        &cluster.nodes[leader_of(&cluster)]->member_removal->decision;
     run_for(&cluster, 20000);
     assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &moved.id), HM_SWIM_STATE_GONE);
     assert_int_equal(decision->count, 0); /* a voice that counts would keep its inquiry open */
@@ -117,7 +118,7 @@ TEST(test_no_node_has_the_request_of_another_refused)
     hm_message_encode(&body, &HM_MSG(request_emit, .name = hm_bytes_of_text("deploy")));
     size_t leader = leader_of(&cluster);
     tell(&cluster, leader, &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
-    say(&cluster, leader, stranger(1),
+    say(&cluster, leader, unknown_peer(1),
         &HM_MSG(submit, .call = last_call(&cluster, leader)->id, .session = id_of(&cluster, leader),
                 .request = hm_buf_view(&body)));
     expect_answer(&cluster, HM_OK, "");
@@ -151,14 +152,14 @@ TEST(test_a_joiner_answers_only_what_it_has_received_at_its_address)
 static bool is_led_to_found(struct cluster *cluster, size_t number, bool is_certified)
 {
     struct hm_node *node = cluster->nodes[number];
-    struct voice seated = stranger(1);
+    struct voice seated = unknown_peer(1);
     uint8_t certificate[HM_SIGNATURE_BYTES];
     hm_certificate_issue(test_root(), 0, &seated.key, certificate);
     node->config.bootstrap = true;
     HM_EACH(node->config.join, node->config.join_count, addr) {
         seated.addr = *addr;
         say(cluster, number, seated,
-            &HM_MSG(founding, .answer = true,
+            &HM_MSG(candidacy, .answer = true,
                     .certificate = {certificate, is_certified ? sizeof certificate : 0}));
     }
     hm_node_tick(node, cluster->now + HM_NODE_LISTEN_MS);
@@ -183,12 +184,12 @@ TEST(test_a_new_node_follows_only_a_control_certificate)
         struct cluster cluster = {.door = OUTSIDE};
         size_t number = start(&cluster, "new", &host_module, false);
         struct hm_node *node = cluster.nodes[number];
-        struct voice sender = stranger(1);
+        struct voice sender = unknown_peer(1);
         struct hm_node_with_key listed = {sender.id, sender.key, sender.addr, true};
         uint8_t certificate[HM_SIGNATURE_BYTES];
         hm_certificate_issue(test_root(), 7, &sender.key, certificate);
         run_for(&cluster, 1500);
-        uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = sender.addr});
+        uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = sender.addr});
         say(&cluster, number, sender,
             &HM_MSG(trusted_nodes, .call = call, .cluster = 7, .date = {1, 1}, .nodes = &listed,
                     .nodes_count = 1,
@@ -205,7 +206,7 @@ TEST(test_a_new_node_follows_only_a_control_certificate)
 static bool status_has(struct hm_node *node, const char *text)
 {
     char verdict[1024];
-    (void)hm_node_verdict(node, verdict, sizeof verdict);
+    (void)hm_node_health_summary(node, verdict, sizeof verdict);
     return strstr(verdict, text);
 }
 
@@ -220,7 +221,8 @@ TEST(test_a_consumer_reports_that_no_control_node_answers)
     cluster.no_streams[DNS] = true;
     run_for(&cluster, 80000);
     assert_true(status_has(node, "no control node responds"));
-    assert_true(node->slices->fresh_at < cluster.now + 60000); /* it looks under join:, too */
+    assert_true(node->known_members->fresh_at <
+                cluster.now + 60000); /* it looks under join:, too */
     cluster.no_streams[DNS] = false;
     run_for(&cluster, 6000);
     assert_false(status_has(node, "but"));
@@ -230,8 +232,9 @@ TEST(test_a_consumer_reports_that_no_control_node_answers)
 /* Answers a join of a node, as a stranger who was asked. */
 static void refuse_join(struct cluster *cluster, size_t to, uint16_t status, const char *reason)
 {
-    uint64_t call = hm_joining_ask(cluster->nodes[to], &(struct hm_peer){.addr = addr_of(OUTSIDE)});
-    say(cluster, to, stranger(1),
+    uint64_t call =
+        hm_joining_send(cluster->nodes[to], &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+    say(cluster, to, unknown_peer(1),
         &HM_MSG(joined, .call = call, .status = status, .reason = hm_bytes_of_text(reason),
                 .cluster = view_of(cluster, 0)->cluster));
 }
@@ -251,7 +254,7 @@ TEST(test_no_unauthenticated_peer_chooses_a_command_that_status_shows)
         HM_EACH(reasons, HM_COUNT(reasons), reason) {
             refuse_join(&cluster, number, status, *reason);
             assert_false(status_has(node, "evil"));
-            say(&cluster, number, stranger(1),
+            say(&cluster, number, unknown_peer(1),
                 &HM_MSG(refusal, status, hm_bytes_of_text(*reason), .cluster = 7));
             assert_false(status_has(node, "evil"));
         }
@@ -287,7 +290,7 @@ static bool has_status_field(struct cluster *cluster, size_t number, const char 
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_status_reply, &arena, &reply),
         HM_OK);
-    return HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, field,
+    return HM_FIND(reply.status_reply.details, reply.status_reply.details_count, field,
                    hm_text_is(field->key, key)) != NULL;
 }
 
@@ -336,7 +339,7 @@ TEST(test_a_node_that_once_waited_follows_a_recovery_at_any_address)
     watched.asks = count_ask;
     node->upward = &watched;
     hm_phase_enter(node, HM_PHASE_JOINING, "test");
-    say(&cluster, number, stranger(1),
+    say(&cluster, number, unknown_peer(1),
         &HM_MSG(generation, node->cluster, (uint64_t)(1 + HM_EPOCH_RECOVERY) << 32));
     assert_int_equal(asks, 1);
     finish(&cluster);
@@ -350,10 +353,10 @@ TEST(test_a_recovery_is_followed_by_the_answer_to_a_later_join)
     struct hm_node *node = cluster.nodes[OTHER];
     uint64_t epoch = 1 + HM_EPOCH_RECOVERY;
     say(&cluster, OTHER, voice_of(&cluster, DNS), &HM_MSG(generation, node->cluster, epoch << 32));
-    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(0)});
+    uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = addr_of(0)});
     say(&cluster, OTHER, voice_of(&cluster, 0),
         &HM_MSG(joined, .call = call, .cluster = node->cluster, .generation = epoch << 32,
-                .whole = true, .members_place = {epoch, 1}));
+                .whole = true, .members_feed_position = {epoch, 1}));
     assert_int_equal(node->generation, epoch << 32);
     finish(&cluster);
 }
@@ -365,10 +368,10 @@ TEST(test_a_forged_control_claim_is_checked_with_the_real_control_nodes)
     begin(&cluster);
     struct hm_node *node = cluster.nodes[OTHER];
     const struct hm_peer nobody = {.addr = addr_of(OUTSIDE)};
-    uint64_t call = hm_joining_ask(node, &nobody);
+    uint64_t call = hm_joining_send(node, &nobody);
     say(&cluster, OTHER, (struct voice){id_of(&cluster, 0), .addr = nobody.addr, true},
         &HM_MSG(generation, node->cluster, (uint64_t)(1 + HM_EPOCH_RECOVERY) << 32));
-    assert_true(hm_joining_ask(node, &nobody) - call > 1 + 3);
+    assert_true(hm_joining_send(node, &nobody) - call > 1 + 3);
     finish(&cluster);
 }
 
@@ -377,8 +380,8 @@ TEST(test_a_claimed_restore_is_forgotten_after_a_minute)
     struct cluster cluster;
     begin(&cluster);
     struct hm_node *node = cluster.nodes[OTHER];
-    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
-    say(&cluster, OTHER, stranger(1),
+    uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+    say(&cluster, OTHER, unknown_peer(1),
         &HM_MSG(joined, .call = call, .status = HM_REMOVED, .cluster = node->cluster,
                 .generation = (uint64_t)(1 + HM_EPOCH_RECOVERY) << 32));
     assert_true(status_has(node, "reports that the control plane was restored"));
@@ -394,10 +397,10 @@ TEST(test_what_was_found_at_one_address_does_not_count_for_another)
     begin(&cluster);
     struct hm_member member = *member_with(&cluster, id_of(&cluster, HOST)), moved = member;
     moved.addr = addr_of(OUTSIDE);
-    tell_event(&cluster, OTHER, stranger(1), &HM_MSG(member_changed, moved));
+    tell_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, moved));
     run_for(&cluster, 10000);
     assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &member.id), HM_SWIM_STATE_GONE);
-    tell_event(&cluster, OTHER, stranger(1), &HM_MSG(member_changed, member));
+    tell_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, member));
     assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &member.id), HM_SWIM_STATE_ALIVE);
     finish(&cluster);
 }
@@ -451,7 +454,7 @@ TEST(test_a_dns_server_that_is_a_host_now_leaves_the_lists)
 static struct hm_message last_join_of(struct cluster *cluster, size_t number)
 {
     struct hm_node *node = cluster->nodes[number];
-    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+    uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
     return HM_MSG(join, .call = call, .member = *member_with(cluster, node->id),
                   .cluster = node->cluster);
 }
@@ -521,8 +524,8 @@ TEST(test_no_unauthenticated_peer_evicts_a_control_node_without_a_quorum)
     struct hm_node *node = cluster.nodes[0];
     cluster.dead[1] = cluster.dead[2] = true;
     run_for(&cluster, 3000);
-    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(1)});
-    say(&cluster, 0, stranger(1), &HM_MSG(joined, call, HM_REMOVED, .cluster = node->cluster));
+    uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = addr_of(1)});
+    say(&cluster, 0, unknown_peer(1), &HM_MSG(joined, call, HM_REMOVED, .cluster = node->cluster));
     assert_int_equal(node->phase, HM_PHASE_MEMBER);
     say(&cluster, 0, voice_of(&cluster, 1),
         &HM_MSG(joined, call, HM_REMOVED, .cluster = node->cluster));
@@ -598,11 +601,11 @@ TEST(test_a_plain_host_queries_no_revoked_node)
     struct cluster cluster;
     begin(&cluster);
     struct voice real = voice_of(&cluster, DNS), impostor = in_name_of(&cluster, DNS);
-    assert_true(gets(cluster.nodes[OTHER], real, &HM_MSG(role_ask)));
+    assert_true(gets(cluster.nodes[OTHER], real, &HM_MSG(role_call)));
     revoke_node(&cluster, DNS);
     run_for(&cluster, 3000);
-    assert_false(gets(cluster.nodes[OTHER], real, &HM_MSG(role_ask)));
-    assert_false(gets(cluster.nodes[OTHER], impostor, &HM_MSG(role_ask)));
+    assert_false(gets(cluster.nodes[OTHER], real, &HM_MSG(role_call)));
+    assert_false(gets(cluster.nodes[OTHER], impostor, &HM_MSG(role_call)));
     finish(&cluster);
 }
 
@@ -634,7 +637,7 @@ TEST(test_values_of_records_go_to_nodes_with_all_records_alone)
         for (size_t from = 1; from <= OTHER; from++) {
             assert_true(gets(cluster.nodes[from], voice_of(&cluster, 0), message));
             assert_false(gets(cluster.nodes[from], voice_of(&cluster, HOST), message));
-            assert_false(gets(cluster.nodes[from], stranger(1), message));
+            assert_false(gets(cluster.nodes[from], unknown_peer(1), message));
         }
     }
     finish(&cluster);
@@ -645,9 +648,9 @@ TEST(test_a_key_without_authorization_gets_no_answers)
     struct cluster cluster;
     begin(&cluster);
     for (size_t from = 0; from <= DNS; from++) {
-        assert_true(gets(cluster.nodes[from], stranger(1), &HM_MSG(join)));
-        assert_false(gets(cluster.nodes[from], stranger(1), &HM_MSG(answer)));
-        assert_false(gets(cluster.nodes[from], stranger(1), &HM_MSG(log_page)));
+        assert_true(gets(cluster.nodes[from], unknown_peer(1), &HM_MSG(join)));
+        assert_false(gets(cluster.nodes[from], unknown_peer(1), &HM_MSG(answer)));
+        assert_false(gets(cluster.nodes[from], unknown_peer(1), &HM_MSG(log_page)));
     }
     finish(&cluster);
 }

@@ -85,12 +85,13 @@ struct hm_state *founded(void)
 {
 
     struct hm_state *state = new_state();
-    struct hm_member founder = member_of(1, "c1");
+    struct hm_member first_member = member_of(1, "c1");
     struct hm_outcome outcome =
         apply(state, 1, 0,
-              &(struct hm_message){
-                  .kind = HM_MSG_request_found,
-                  .request_found = {.cluster = CLUSTER, .history = id_of(99), .founder = founder}});
+              &(struct hm_message){.kind = HM_MSG_request_bootstrap,
+                                   .request_bootstrap = {.cluster = CLUSTER,
+                                                         .history = id_of(99),
+                                                         .first_member = first_member}});
     assert_int_equal(outcome.status, HM_OK);
     assert_int_equal(outcome.events, FOUNDED_EVENTS);
     return state;

@@ -9,7 +9,7 @@
 #define FOUNDED_EVENTS  5u /* the epoch, the founder, and three changes of its authorization */
 /* As vhost_reservations.c and consumers.c promise it. */
 #define RESERVED_MS          (24u * 3600u * 1000u)
-#define TAKEN_MS             60000u
+#define TAKEOVER_MS          60000u
 #define RESERVED_MAX         16384u
 #define CONSUMERS_FAILED_MAX 16u
 

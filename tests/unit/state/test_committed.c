@@ -60,10 +60,10 @@ static const char *place_of(const struct hm_view *view, uint8_t number)
 {
     static char text[128];
     char ip[HM_ADDR_TEXT_BYTES];
-    struct hm_host_place place;
+    struct hm_host_address place;
     struct hm_id id = id_of(number);
     text[0] = 0;
-    if (hm_view_place(view, &id, &place)) {
+    if (hm_view_host_address(view, &id, &place)) {
         snprintf(text, sizeof text, "%s %s%s", place.name.text, hm_addr_format_ip(&place.addr, ip),
                  place.braked ? " braked" : "");
     }

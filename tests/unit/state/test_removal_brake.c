@@ -98,11 +98,12 @@ static void found(struct world *world, uint8_t hosts)
 {
     *world = (struct world){.now_ms = START_MS};
     open_state(world);
-    struct hm_message request = {
-        .kind = HM_MSG_request_found,
-        .request_found = {.cluster = 7, .history = id_of(99), .founder = member_of(1, "c1")}};
+    struct hm_message request = {.kind = HM_MSG_request_bootstrap,
+                                 .request_bootstrap = {.cluster = 7,
+                                                       .history = id_of(99),
+                                                       .first_member = member_of(1, "c1")}};
     assert_int_equal(apply(world, &request).status, HM_OK);
-    set_permit_record(world->state, all_lites_path, &(struct hm_permit){0});
+    set_permit_record(world->state, all_lites_path, &(struct hm_authorization){0});
     for (uint8_t i = 0; i < hosts; i++) {
         char name[16];
         snprintf(name, sizeof name, "h%u", 11u + i);
@@ -157,9 +158,9 @@ static bool is_braked(const struct world *world, uint8_t number)
 {
     struct hm_braked braked;
     struct hm_id id = id_of(number);
-    struct hm_host_place place = {0};
+    struct hm_host_address place = {0};
     bool found = hm_view_braked(hm_state_view(world->state), &id, &braked);
-    assert_int_equal(hm_view_place(hm_state_view(world->state), &id, &place),
+    assert_int_equal(hm_view_host_address(hm_state_view(world->state), &id, &place),
                      is_served(world, number));
     assert_int_equal(place.braked, found);
     return found;

@@ -53,9 +53,10 @@ TEST(test_a_member_that_returns_repeats_nothing)
 {
     struct hm_state *state = hm_state_new();
     hm_replica_init(&replica, &hm_state_machine, state);
-    struct hm_message found = {
-        .kind = HM_MSG_request_found,
-        .request_found = {.cluster = 77, .history = {{99}}, .founder = member_of(1, "c1")}};
+    struct hm_message found = {.kind = HM_MSG_request_bootstrap,
+                               .request_bootstrap = {.cluster = 77,
+                                                     .history = {{99}},
+                                                     .first_member = member_of(1, "c1")}};
     struct hm_message leave = {.kind = HM_MSG_request_leave,
                                .request_leave = {.id = member_of(2, "a").id}};
     assert_int_equal(apply(1, 0, &found).status, HM_OK);

@@ -115,8 +115,8 @@ TEST(test_each_start_of_a_control_node_is_reported)
     member.roles = &role;
     member.roles_count = 1;
     apply(state, 1, 0,
-          &(struct hm_message){.kind = HM_MSG_request_found,
-                               .request_found = {.cluster = CLUSTER, .founder = member}});
+          &(struct hm_message){.kind = HM_MSG_request_bootstrap,
+                               .request_bootstrap = {.cluster = CLUSTER, .first_member = member}});
     struct hm_message again = {.kind = HM_MSG_request_join, .request_join = {.member = member}};
     assert_int_equal(apply(state, 1, 0, &again).events, 0);
     again.request_join.member.boot += 5;
@@ -481,7 +481,7 @@ TEST(test_scopes_are_bounded)
 /* As a snapshot that has so many records, all in one scope, before those of hosts. */
 static void fill_records(struct hm_state *state, uint32_t count)
 {
-    struct hm_member founder = member_of(1, "c1");
+    struct hm_member first_member = member_of(1, "c1");
     struct hm_record *records = hm_alloc(count, sizeof *records);
     char(*keys)[12] = hm_alloc(count, sizeof *keys);
     struct hm_message message = {.kind = HM_MSG_state_snapshot,
@@ -489,7 +489,7 @@ static void fill_records(struct hm_state *state, uint32_t count)
                                                     .epoch = 1,
                                                     .index = 5,
                                                     .feature = HM_FEATURE_LEVEL,
-                                                    .members = &founder,
+                                                    .members = &first_member,
                                                     .members_count = 1,
                                                     .records = records,
                                                     .records_count = count}};

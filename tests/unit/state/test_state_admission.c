@@ -89,8 +89,8 @@ static void begin(struct world *world)
     world->state = hm_state_new();
     world->now_ms = 1000;
     hm_replica_init(&world->replica, &hm_state_machine, world->state);
-    assert_int_equal(apply(world, &HM_MSG(request_found, .cluster = 7, .history = {{9}},
-                                          .founder = member_of(world, LEADER, "c1", "control"),
+    assert_int_equal(apply(world, &HM_MSG(request_bootstrap, .cluster = 7, .history = {{9}},
+                                          .first_member = member_of(world, LEADER, "c1", "control"),
                                           .key = key_of(world, LEADER))),
                      HM_OK);
 }
@@ -123,35 +123,36 @@ static enum hm_status join(struct world *world, uint16_t key, const char *name, 
 }
 
 /* Admits a node by the letter, and lets it join. */
-static enum hm_status admit(struct world *world, struct hm_letter letter, uint16_t key,
+static enum hm_status admit(struct world *world, struct hm_endorsement endorsement, uint16_t key,
                             const char *name, const char *roles)
 {
-    letter.public_key = key_of(world, key);
+    endorsement.public_key = key_of(world, key);
     enum hm_status status =
-        apply(world, &HM_MSG(request_admit, letter, member_of(world, key, name, roles)));
+        apply(world, &HM_MSG(request_admit, endorsement, member_of(world, key, name, roles)));
     return status == HM_OK ? join(world, key, name, roles) : status;
 }
 
-static struct hm_letter online(struct world *world, uint16_t token)
+static struct hm_endorsement online(struct world *world, uint16_t token)
 {
-    return (struct hm_letter){.kind = HM_ENDORSEMENT_JOINS, .signer = key_of(world, token)};
+    return (struct hm_endorsement){.kind = HM_ENDORSEMENT_JOINS, .signer = key_of(world, token)};
 }
 
-static struct hm_letter offline(struct world *world, struct hm_token_terms terms)
+static struct hm_endorsement offline(struct world *world, struct hm_token_terms terms)
 {
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &HM_MSG(token_certificate, .terms = terms));
-    return (struct hm_letter){.kind = HM_ENDORSEMENT_JOINS,
-                              .signer = terms.public_key,
-                              .certificate = hm_arena_copy(&world->arena, hm_buf_view(&bytes))};
+    return (struct hm_endorsement){.kind = HM_ENDORSEMENT_JOINS,
+                                   .signer = terms.public_key,
+                                   .certificate =
+                                       hm_arena_copy(&world->arena, hm_buf_view(&bytes))};
 }
 
-static struct hm_letter by_daemon(struct world *world, uint16_t key)
+static struct hm_endorsement by_daemon(struct world *world, uint16_t key)
 {
-    return (struct hm_letter){.kind = HM_ENDORSEMENT_NGINX, .signer = key_of(world, key)};
+    return (struct hm_endorsement){.kind = HM_ENDORSEMENT_NGINX, .signer = key_of(world, key)};
 }
 
-static const struct hm_letter by_root = {.kind = HM_ENDORSEMENT_ROOT};
+static const struct hm_endorsement by_root = {.kind = HM_ENDORSEMENT_ROOT};
 
 /* Returns an enrollment request with a current challenge. */
 static struct hm_message enrollment_of(struct world *world, uint16_t token, uint16_t key,
@@ -219,9 +220,9 @@ static bool is_revoked(struct world *world, uint16_t key)
 static bool is_allowed(struct world *world, uint16_t key, const char *role)
 {
     struct hm_id id = id_of(world, key);
-    struct hm_permit permit;
-    return hm_authorization_of_key(view_of(world), &id, &world->arena, &permit) &&
-           !permit.revoked && (!role || hm_authorization_allows(&permit, role));
+    struct hm_authorization authorization;
+    return hm_authorization_of_key(view_of(world), &id, &world->arena, &authorization) &&
+           !authorization.revoked && (!role || hm_authorization_allows(&authorization, role));
 }
 
 /* ---- tokens ---- */
@@ -331,8 +332,8 @@ TEST(test_an_offline_token_outlasts_a_recovery_and_never_fetches_the_key)
 {
     HM_LOCAL(world, world);
     begin(&world);
-    struct hm_letter letter = offline(&world, terms_of(&world, 10, "host", 2));
-    assert_int_equal(admit(&world, letter, 2, "a", "host dns"), HM_OK);
+    struct hm_endorsement endorsement = offline(&world, terms_of(&world, 10, "host", 2));
+    assert_int_equal(admit(&world, endorsement, 2, "a", "host dns"), HM_OK);
     assert_false(is_allowed(&world, 2, "dns"));
     assert_int_equal(enroll(&world, 10, 3, "b", NULL), HM_NOT_FOUND);
     assert_int_equal(create(&world, terms_of(&world, 11, "host", 1)), HM_OK);
@@ -341,8 +342,8 @@ TEST(test_an_offline_token_outlasts_a_recovery_and_never_fetches_the_key)
                                            .key = key_of(&world, LEADER))),
                      HM_OK);
     assert_int_equal(admit(&world, online(&world, 11), 3, "b", "host"), HM_NOT_FOUND);
-    assert_int_equal(admit(&world, letter, 3, "b", "host"), HM_OK);
-    assert_int_equal(admit(&world, letter, 4, "c", "host"), HM_DENIED);
+    assert_int_equal(admit(&world, endorsement, 3, "b", "host"), HM_OK);
+    assert_int_equal(admit(&world, endorsement, 4, "c", "host"), HM_DENIED);
 }
 
 TEST(test_an_unused_offline_token_can_be_revoked)
@@ -387,7 +388,7 @@ TEST(test_a_name_is_bound_to_one_key_and_one_member)
 {
     HM_LOCAL(world, world);
     begin(&world);
-    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host", 0));
+    struct hm_endorsement shared = offline(&world, terms_of(&world, 10, "host", 0));
     assert_int_equal(join(&world, 2, "a", "host"), HM_REMOVED);
     assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
     assert_int_equal(join(&world, 2, "b", "host"), HM_REMOVED);
@@ -409,7 +410,7 @@ TEST(test_a_token_never_renames_a_key)
 {
     HM_LOCAL(world, world);
     begin(&world);
-    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host nginx", 0));
+    struct hm_endorsement shared = offline(&world, terms_of(&world, 10, "host nginx", 0));
     assert_int_equal(create(&world, terms_of(&world, 11, "host", 9)), HM_OK);
     assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
     assert_int_equal(admit(&world, shared, 2, "b", "host"), HM_BAD_CONFIG);
@@ -476,7 +477,7 @@ TEST(test_ephemeral_names_are_released)
     HM_LOCAL(world, world);
     begin(&world);
     struct hm_token_terms terms = terms_of(&world, 10, "host", 0);
-    struct hm_letter other = offline(&world, terms_of(&world, 11, "host", 0));
+    struct hm_endorsement other = offline(&world, terms_of(&world, 11, "host", 0));
     terms.ephemeral = true;
     assert_int_equal(admit(&world, offline(&world, terms), 2, "box", "host"), HM_OK);
     assert_int_equal(admit(&world, offline(&world, terms), 3, "box", "host"), HM_EXISTS);
@@ -515,12 +516,12 @@ TEST(test_a_key_is_identified_by_all_its_bytes)
     HM_LOCAL(world, world);
     begin(&world);
     struct hm_id id = id_of(&world, LEADER);
-    struct hm_letter letter = offline(&world, terms_of(&world, 10, "host", 0));
-    letter.public_key = key_of(&world, 2); /* as if it had the leader's key id */
+    struct hm_endorsement endorsement = offline(&world, terms_of(&world, 10, "host", 0));
+    endorsement.public_key = key_of(&world, 2); /* as if it had the leader's key id */
     assert_false(hm_authorization_is_collision(view_of(&world), &id, key_of(&world, LEADER)));
-    assert_true(hm_authorization_is_collision(view_of(&world), &id, letter.public_key));
+    assert_true(hm_authorization_is_collision(view_of(&world), &id, endorsement.public_key));
     assert_int_equal(
-        apply(&world, &HM_MSG(request_admit, letter, member_of(&world, LEADER, "x", "host"))),
+        apply(&world, &HM_MSG(request_admit, endorsement, member_of(&world, LEADER, "x", "host"))),
         HM_BAD_ARGUMENT);
 }
 
@@ -528,7 +529,7 @@ TEST(test_nginx_is_the_second_key_of_its_machine)
 {
     HM_LOCAL(world, world);
     begin(&world);
-    struct hm_letter token = offline(&world, terms_of(&world, 10, "host nginx", 0));
+    struct hm_endorsement token = offline(&world, terms_of(&world, 10, "host nginx", 0));
     assert_int_equal(admit(&world, by_root, 2, "web", "host"), HM_OK);
     assert_int_equal(admit(&world, by_daemon(&world, 2), 3, "web-nginx", "nginx"), HM_DENIED);
     assert_int_equal(allow(&world, "web", "nginx dns", false), HM_OK);
@@ -562,7 +563,7 @@ TEST(test_a_shortened_nginx_name_is_bound_to_one_key)
     snprintf(attacker, sizeof attacker, "m%059u", 0u);
     struct hm_name name = hm_name_of(victim);
     struct hm_name nginx = hm_authorization_nginx_of(&name);
-    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host nginx", 0));
+    struct hm_endorsement shared = offline(&world, terms_of(&world, 10, "host nginx", 0));
     assert_int_equal(admit(&world, by_root, 2, victim, "host nginx"), HM_OK);
     assert_int_equal(admit(&world, by_daemon(&world, 2), 3, nginx.text, "nginx"), HM_OK);
     remove_member(&world, 3);
@@ -643,7 +644,7 @@ TEST(test_revocation_is_final_and_frees_the_name)
 {
     HM_LOCAL(world, world);
     begin(&world);
-    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host dns", 0));
+    struct hm_endorsement shared = offline(&world, terms_of(&world, 10, "host dns", 0));
     struct hm_token_terms earlier = terms_of(&world, 11, "host", 0);
     earlier.name = hm_name_of("a");
     assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
@@ -720,7 +721,7 @@ TEST(test_all_machines_of_a_token_are_revoked)
 {
     HM_LOCAL(world, world);
     begin(&world);
-    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host", 0));
+    struct hm_endorsement shared = offline(&world, terms_of(&world, 10, "host", 0));
     for (uint16_t i = 0; i < 12; i++) {
         assert_int_equal(admit(&world, shared, 2 + i, (char[]){(char)('a' + i), 0}, "host"), HM_OK);
     }

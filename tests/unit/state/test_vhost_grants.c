@@ -67,8 +67,8 @@ static struct hm_outcome take(struct hm_state *state, uint8_t number, const char
 {
     struct hm_claim claim = {hm_bytes_of_text(vhost), hm_name_of(service)};
     return apply(state, number, 0,
-                 &(struct hm_message){.kind = HM_MSG_request_take,
-                                      .request_take = {.claims = &claim, .claims_count = 1}});
+                 &(struct hm_message){.kind = HM_MSG_request_takeover,
+                                      .request_takeover = {.claims = &claim, .claims_count = 1}});
 }
 
 static void join_host(struct hm_state *state, uint8_t number, const char *name)
@@ -113,7 +113,7 @@ TEST(test_an_operator_reassigns_a_vhost)
     /* Who takes it and does not announce it loses it again. */
     fail_host(state, 2);
     take(state, 3, "other", "shop.test");
-    release_at(state, TAKEN_MS + 3000);
+    release_at(state, TAKEOVER_MS + 3000);
     assert_string_equal(owner_of(state, "shop.test"), "nobody");
     free_state(state);
 }

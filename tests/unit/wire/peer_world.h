@@ -71,7 +71,7 @@ static inline void peer_greet(struct peer *from, struct peer *to)
 {
     HM_LOCAL(hm_buf, frame);
     hm_peer_seal_hello(&from->seal, PEER_CLUSTER, &to->id, 12345, &frame);
-    HM_ASSERT(peer_open(to, &frame) == HM_OK && to->opened.kind == HM_PEER_QUESTION);
+    HM_ASSERT(peer_open(to, &frame) == HM_OK && to->opened.kind == HM_PEER_HELLO_OR_FULL);
     hm_buf_clear(&frame);
     HM_ASSERT(hm_peer_seal_answer(&to->seal, PEER_CLUSTER, &to->opened, &frame) == HM_OK);
     HM_ASSERT(peer_open(from, &frame) == HM_OK && from->opened.kind == HM_PEER_ANSWER);
@@ -147,7 +147,8 @@ static inline void forge_frame(struct peer *insider, const struct peer *victim,
         memcpy(forger.own.public_key, victim->own.public_key, HM_PUBLIC_KEY_BYTES);
         forger.id = victim->id;
     }
-    struct hm_peer_frame question = {.kind = HM_PEER_QUESTION, .named_salt = victim->sealer.salt};
+    struct hm_peer_frame question = {.kind = HM_PEER_HELLO_OR_FULL,
+                                     .named_salt = victim->sealer.salt};
     question.sender = (struct hm_endpoint){.id = target->id, .salt = target->sealer.salt};
     memcpy(question.sender.public_key, target->own.public_key, HM_PUBLIC_KEY_BYTES);
     question.sender.salt ^= (pick & 0xc0) == 0xc0 ? any_salt : 0;
@@ -185,7 +186,7 @@ static inline enum hm_status attack_once(struct peer *insider, struct peer *vict
     memcpy(&before, session_with(target, victim), sizeof before);
     forge_frame(insider, victim, target, choices, &frame);
     enum hm_status status = peer_open(target, &frame);
-    if (status == HM_OK && target->opened.kind == HM_PEER_QUESTION) {
+    if (status == HM_OK && target->opened.kind == HM_PEER_HELLO_OR_FULL) {
         hm_buf_clear(&frame);
         HM_ASSERT(hm_peer_seal_answer(&target->seal, PEER_CLUSTER, &target->opened, &frame) ==
                   HM_OK);

@@ -76,7 +76,7 @@ TEST(test_a_frame_is_for_one_process_of_one_node)
     peer_seal(&alice, &bob, PEER_CLUSTER, false, &frame);
     assert_int_equal(peer_open(&carol, &frame), HM_UNSEALED);
     assert_int_equal(peer_open(&restarted, &frame), HM_OK);
-    assert_int_equal(restarted.opened.kind, HM_PEER_QUESTION);
+    assert_int_equal(restarted.opened.kind, HM_PEER_HELLO_OR_FULL);
     assert_int_equal(restarted.opened.named_salt, 200);
     assert_int_equal(restarted.plain.size + count_sessions(&restarted), 0);
     /* An answer to an earlier process gets no answer. */
@@ -219,9 +219,9 @@ TEST(test_unknown_keys_evict_no_known_session)
     bob.seal.sessions.knows = knows_one_more; /* it is admitted after its session began */
     bob.seal.sessions.context = &admitted.id;
     for (uint16_t i = 1; i <= HM_UNKNOWN_SESSIONS_MAX + 10; i++) {
-        PEER(stranger, (uint16_t)(256 + i), i);
+        PEER(unknown_peer, (uint16_t)(256 + i), i);
 
-        peer_connect(&stranger, &bob);
+        peer_connect(&unknown_peer, &bob);
     }
     assert_int_equal(bob.seal.sessions.unknown.count, HM_UNKNOWN_SESSIONS_MAX);
     assert_true(peer_delivers(&alice, &bob, true) && peer_delivers(&admitted, &bob, true));
@@ -233,8 +233,8 @@ TEST(test_unknown_keys_have_their_own_budget)
     PEER(alice, 1, 100);
     PEER(bob, 2, 200);
     for (uint16_t i = 0; i <= HM_UNKNOWN_AGREEMENTS_MAX + 1; i++) {
-        PEER(stranger, (uint16_t)(256 + i), i);
-        struct peer *sender = i <= HM_UNKNOWN_AGREEMENTS_MAX ? &stranger : &alice;
+        PEER(unknown_peer, (uint16_t)(256 + i), i);
+        struct peer *sender = i <= HM_UNKNOWN_AGREEMENTS_MAX ? &unknown_peer : &alice;
         hm_buf_clear(&frame);
         hm_peer_seal_hello(&sender->seal, 0, &bob.id, 1, &frame);
         assert_int_equal(hm_peer_open(&bob.seal, hm_buf_view(&frame), &bob.opened, &bob.plain),

@@ -128,7 +128,7 @@ struct exchange {
     uint8_t key_hash[HM_TOKEN_HASH_BYTES]; /* the member's */
     uint8_t secret[HM_ENROLL_SECRET_BYTES];
     uint8_t frame[HM_ENROLL_FRAME_BYTES];
-    struct hm_enroll_question question;
+    struct hm_enroll_request question;
     struct hm_buf answer;
 };
 
@@ -144,7 +144,8 @@ static void ask(struct exchange *exchange, const char *body)
     *exchange = (struct exchange){.key = key_of(1), .secret = {55}};
     exchange->token = token_of(&exchange->key, 2);
     hm_token_hash_key(&exchange->key, exchange->key_hash);
-    hm_enroll_ask(&exchange->token, exchange->secret, hm_bytes_of_text(body), exchange->frame);
+    hm_enroll_build_request(&exchange->token, exchange->secret, hm_bytes_of_text(body),
+                            exchange->frame);
 }
 
 static void answer(struct exchange *exchange, bool with_key, const char *message)
@@ -209,7 +210,7 @@ TEST(test_a_recording_and_the_token_open_nothing)
     assert_string_equal(open_answer(&exchange, &exchange.token, guess, true), "");
     /* The answer to one question is none to the next. */
     struct exchange next = exchange;
-    hm_enroll_ask(&next.token, guess, hm_bytes_of_text("x"), next.frame);
+    hm_enroll_build_request(&next.token, guess, hm_bytes_of_text("x"), next.frame);
     assert_string_equal(open_answer(&next, &next.token, guess, true), "");
     assert_string_equal(open_answer(&next, &next.token, exchange.secret, true), "");
     hm_buf_fini(&exchange.answer);
@@ -251,8 +252,8 @@ static void hash(const uint8_t *key, size_t key_size, const char *context,
 }
 
 /* An answer as enroll_frames.h describes it, by somebody who has had a token of the cluster: he
- * knows the hash in it, and gives `told` for the cluster key. */
-static void forge_answer(struct exchange *exchange, const struct hm_key *told)
+ * knows the hash in it, and gives `reported` for the cluster key. */
+static void forge_answer(struct exchange *exchange, const struct hm_key *reported)
 {
     uint8_t head[34] = {HM_ENROLL_ANSWER, 1};
     uint8_t shared[32];
@@ -260,7 +261,7 @@ static void forge_answer(struct exchange *exchange, const struct hm_key *told)
     uint8_t content[1 + 32 + 32 + 3] = {1};
     static const uint8_t nonce[12];
     unsigned long long size;
-    const struct hm_enroll_question *question = &exchange->question;
+    const struct hm_enroll_request *question = &exchange->question;
     const struct hm_bytes check = {question->check, sizeof question->check};
     const struct hm_bytes message = hm_bytes_of_text("yes");
     crypto_scalarmult_base(head + 2, member_secret);
@@ -268,8 +269,8 @@ static void forge_answer(struct exchange *exchange, const struct hm_key *told)
     const struct hm_bytes parts[] = {
         {shared, 32}, {head + 2, 32}, {question->fresh_key, 32}, check};
     hash(exchange->token.key_hash, HM_TOKEN_HASH_BYTES, "hivemind enroll answer", parts, 4, subkey);
-    memcpy(content + 1, told->bytes, 32);
-    memcpy(content + 33, told->root, 32);
+    memcpy(content + 1, reported->bytes, 32);
+    memcpy(content + 33, reported->root, 32);
     memcpy(content + 65, message.data, message.size);
     hm_buf_clear(&exchange->answer);
     hm_buf_append(&exchange->answer, head, sizeof head);
@@ -296,21 +297,21 @@ TEST(test_a_token_holder_cannot_substitute_the_key)
 }
 
 static bool is_authentic(const struct hm_root_key *signer, const struct exchange *signed_for,
-                         const struct exchange *asked)
+                         const struct exchange *requested)
 {
     HM_LOCAL(hm_buf, answer);
     HM_LOCAL(hm_buf, signed_answer);
     const struct hm_enroll_digest digest = hm_enroll_digest_of(view_of(signed_for));
     hm_message_encode(&answer, &HM_MSG(enroll_answer, .cluster = 7));
     hm_enroll_sign_answer(signer, &digest, hm_buf_view(&answer), &signed_answer);
-    assert_false(hm_enroll_is_authentic(&asked->key, asked->frame, hm_buf_view(&answer)));
+    assert_false(hm_enroll_is_authentic(&requested->key, requested->frame, hm_buf_view(&answer)));
     for (size_t i = 0; i < signed_answer.size; i++) {
         signed_answer.data[i] ^= 1;
         assert_false(
-            hm_enroll_is_authentic(&asked->key, asked->frame, hm_buf_view(&signed_answer)));
+            hm_enroll_is_authentic(&requested->key, requested->frame, hm_buf_view(&signed_answer)));
         signed_answer.data[i] ^= 1;
     }
-    return hm_enroll_is_authentic(&asked->key, asked->frame, hm_buf_view(&signed_answer));
+    return hm_enroll_is_authentic(&requested->key, requested->frame, hm_buf_view(&signed_answer));
 }
 
 TEST(test_the_root_key_signs_an_answer_for_one_request)
@@ -330,7 +331,7 @@ TEST(test_the_root_key_signs_an_answer_for_one_request)
 TEST(test_modified_datagrams_are_rejected)
 {
     struct exchange exchange;
-    struct hm_enroll_question question;
+    struct hm_enroll_request question;
     struct hm_bytes body;
     ask(&exchange, "who I am");
     answer(&exchange, true, "welcome");
@@ -355,7 +356,7 @@ TEST(test_modified_datagrams_are_rejected)
 TEST(test_a_token_signs_for_itself_alone)
 {
     struct exchange exchange;
-    struct hm_enroll_question question;
+    struct hm_enroll_request question;
     struct hm_bytes body;
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
     ask(&exchange, "x");

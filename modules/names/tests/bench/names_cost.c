@@ -24,18 +24,18 @@ struct bench {
 
 static void pop_acts(struct bench *bench)
 {
-    struct hm_io_action act;
-    while (hm_node_output(bench->node, &act)) {
+    struct hm_io_action action;
+    while (hm_node_output(bench->node, &action)) {
         struct hm_arena arena = {0};
         struct hm_message message;
-        if (act.kind == HM_IO_ACTION_REPLY) {
+        if (action.kind == HM_IO_ACTION_REPLY) {
             enum hm_status status =
-                hm_message_decode_only(act.bytes, HM_MSG_answer, &arena, &message);
+                hm_message_decode_only(action.bytes, HM_MSG_answer, &arena, &message);
             HM_ASSERT(status == HM_OK);
             bench->last = (enum hm_status)message.answer.status;
             bench->answered++;
-        } else if (act.kind == HM_IO_ACTION_DISK) {
-            hm_node_disk_done(bench->node, bench->now, act.number, HM_OK);
+        } else if (action.kind == HM_IO_ACTION_DISK) {
+            hm_node_disk_done(bench->node, bench->now, action.number, HM_OK);
         }
         hm_arena_fini(&arena);
     }

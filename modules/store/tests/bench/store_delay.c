@@ -93,15 +93,15 @@ static void take(struct node *node, size_t from, struct hm_buf *body)
         (struct hm_reader[]){hm_reader_of(hm_buf_view(body))}, &arena, &message);
     HM_ASSERT(status == HM_OK);
     if (message.kind == HM_KIND_store_push) {
-        asks = hm_store_replica_take_push(&node->replica, START_MS + now, &message.store_push) ==
+        asks = hm_store_replica_apply_push(&node->replica, START_MS + now, &message.store_push) ==
                HM_CONFLICT;
     } else if (message.kind == HM_KIND_store_pull) {
         status =
             hm_store_replica_answer(&node->replica, START_MS + now, &message.store_pull, &answer);
         HM_ASSERT(status == HM_OK);
     } else {
-        asks = hm_store_replica_take(&node->replica, node->replica.list, START_MS + now,
-                                     &message.store_pulled);
+        asks = hm_store_replica_apply_pull(&node->replica, node->replica.list, START_MS + now,
+                                           &message.store_pulled);
     }
     commit(node);
     if (answer.size) {

@@ -75,10 +75,10 @@ static inline bool hm_dns_zone_has_dnssec(const struct hm_module_ctx *ctx, const
 
 /* ---- static records ---- */
 
-/* Keys: "ZONE NAME", followed by HM_DNS_OWN_FILE for the records from a configuration file. */
-#define HM_DNS_SCOPE_RECORDS "dns.zone_records"
-#define HM_DNS_OWN_FILE      " file"
-#define HM_DNS_OWN_TYPES_MAX 32u /* limit for one name */
+/* Keys: "ZONE NAME", followed by HM_DNS_STATIC_FILE for the records from a configuration file. */
+#define HM_DNS_SCOPE_RECORDS    "dns.zone_records"
+#define HM_DNS_STATIC_FILE      " file"
+#define HM_DNS_STATIC_TYPES_MAX 32u /* limit for one name */
 
 /* clang-format off */
 HM_CODEC_MESSAGE(dns_stored_set, "An RRset: all records of one type at one name",
@@ -87,7 +87,7 @@ HM_CODEC_MESSAGE(dns_stored_set, "An RRset: all records of one type at one name"
     HM_LIST(bytes, rdata, UINT32_MAX, "data of each record, sorted"))
 
 HM_CODEC_MESSAGE(dns_stored_sets, "The value of a committed record of scope dns.zone_records",
-    HM_LIST(dns_stored_set, sets, HM_DNS_OWN_TYPES_MAX, "ordered by type"))
+    HM_LIST(dns_stored_set, sets, HM_DNS_STATIC_TYPES_MAX, "ordered by type"))
 /* clang-format on */
 
 /* Returns true if a command or the configuration has added records of `type` at `name`, which is
@@ -95,7 +95,7 @@ HM_CODEC_MESSAGE(dns_stored_sets, "The value of a committed record of scope dns.
 static inline bool hm_dns_zone_has_static_record(const struct hm_module_ctx *ctx, const char *zone,
                                                  const char *name, uint16_t type)
 {
-    static const char *const suffixes[] = {"", HM_DNS_OWN_FILE};
+    static const char *const suffixes[] = {"", HM_DNS_STATIC_FILE};
     for (size_t i = 0; i < HM_COUNT(suffixes); i++) {
         HM_LOCAL(hm_buf, key);
         HM_LOCAL(hm_arena, arena);
