@@ -517,7 +517,7 @@ static void free_status_fields(struct hm_node *node)
 const struct hm_subsystem hm_subsystem_status_fields = {.size = sizeof(struct hm_status_fields),
                                                         .fini = free_status_fields};
 
-/* ---- the catalog as a part ---- */
+/* ---- the catalog as a subsystem ---- */
 
 static void tick_catalog(struct hm_node *node)
 {

@@ -1,7 +1,7 @@
 /* A node: engines, state and modules behind one interface that performs no I/O. An adapter (the
  * daemon, nginx or the simulator) performs the I/O. The adapter feeds in one or more events,
- * pops acts (I/O actions) until none are left, and then sleeps until the deadline or the next
- * event. Most work happens when acts are popped, so events that are fed together share messages,
+ * pops I/O actions until none are left, and then sleeps until the deadline or the next
+ * event. Most work happens when actions are popped, so events that are fed together share messages,
  * writes and syncs. No function blocks or calls back into the adapter. */
 #pragma once
 
@@ -272,8 +272,8 @@ void hm_node_control_closed(struct hm_node *node, hm_ms now, uint64_t connection
 /* Reports the result of the HM_IO_ACTION_DISK with this number. */
 void hm_node_disk_done(struct hm_node *node, hm_ms now, uint64_t number, enum hm_status status);
 /* Stops the node for a restart (SIGTERM). The node notifies its observers, and finishes with
- * HM_IO_ACTION_STOPPED. If the node's files could not be written for 3 s, the status of that act is
- * the disk error. */
+ * HM_IO_ACTION_STOPPED. If the node's files could not be written for 3 s, the status of that action
+ * is the disk error. */
 void hm_node_stop(struct hm_node *node, hm_ms now);
 /* Sets the node's monotonic clock and wall clock. Timers that are due run only in
  * hm_node_tick(). */
@@ -299,7 +299,7 @@ void hm_node_set_join(struct hm_node *node, const struct hm_addr *join, const ui
 void hm_node_tick(struct hm_node *node, hm_ms now);
 hm_ms hm_node_deadline(const struct hm_node *node);
 
-/* Pops the next act into `out`. Returns false if there is no act. */
+/* Pops the next action into `out`. Returns false if there is no action. */
 bool hm_node_output(struct hm_node *node, struct hm_io_action *out);
 
 /* ---- inspection, for tests, the simulator and embedding programs ---- */

@@ -9,7 +9,8 @@
 
 static const struct {
     const struct hm_subsystem *subsystem;
-    /* Offset in struct hm_node of the pointer to the part's state; 0: the part has no state. */
+    /* Offset in struct hm_node of the pointer to the subsystem's state; 0: the subsystem has no
+     * state. */
     size_t pointer;
 } rows[] = {
 #define HM_SUBSYSTEM(name) {&hm_subsystem_##name, offsetof(struct hm_node, name)},
@@ -43,8 +44,8 @@ static void fill_sets(struct hm_subsystem_sets *sets)
     sets->busy = UINT64_MAX;
 }
 
-/* Returns the next part that is in both `left` and `on`, or NULL. `on` may differ between calls,
- * because a part can change the phase or produce work for another part. */
+/* Returns the next subsystem that is in both `left` and `on`, or NULL. `on` may differ between
+ * calls, because a subsystem can change the phase or produce work for another subsystem. */
 static inline const struct hm_subsystem *next_subsystem(uint64_t *left, uint64_t on)
 {
     if (!(*left & on)) {

@@ -1,9 +1,9 @@
-/* Calls the parts (subsystems) of a node, in the order of core/node/runtime/subsystems.def. */
+/* Calls the subsystems of a node, in the order of core/node/runtime/subsystems.def. */
 #pragma once
 
 #include "core/node/runtime/node_struct.h"
 
-/* Allocates a zeroed node together with the state structs of its parts, in one block. */
+/* Allocates a zeroed node together with the state structs of its subsystems, in one block. */
 struct hm_node *hm_subsystems_new(void);
 /* Called once, when the configuration is known. */
 void hm_subsystems_init(struct hm_node *node);
@@ -15,5 +15,5 @@ void hm_subsystems_pump(struct hm_node *node);
 void hm_subsystems_settle(struct hm_node *node);
 void hm_subsystems_stream_down(struct hm_node *node, const struct hm_addr *addr);
 void hm_subsystems_refused(struct hm_node *node, const struct hm_addr *addr);
-/* Finalizes the parts and frees the node. */
+/* Finalizes the subsystems and frees the node. */
 void hm_subsystems_free(struct hm_node *node);

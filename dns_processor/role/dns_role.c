@@ -1,4 +1,4 @@
-/* Entry points of the `dns` role. Each hook dispatches to the role's parts (subsystems.c). */
+/* Entry points of the `dns` role. Each hook dispatches to the role's subsystems (subsystems.c). */
 
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
@@ -68,7 +68,7 @@ static bool batch_change(struct hm_dns *dns, const struct hm_change_note *note)
     return true;
 }
 
-/* Dispatches the batch to the parts when it is due. An empty zone name makes them check all
+/* Dispatches the batch to the subsystems when it is due. An empty zone name makes them check all
  * zones. */
 static void dispatch_batch(struct hm_dns *dns, hm_ms now)
 {
@@ -88,7 +88,7 @@ static void dispatch_batch(struct hm_dns *dns, hm_ms now)
 
 /* ---- module hooks ---- */
 
-/* Calls the parts that are due, and sets the timer for the next one. */
+/* Calls the subsystems that are due, and sets the timer for the next one. */
 static void tick_subsystems(struct hm_dns *dns, hm_ms now)
 {
     dispatch_batch(dns, now);
@@ -144,7 +144,7 @@ static void apply_settings(struct hm_dns *dns, const struct hm_conf_node *sectio
     HM_DNS_CALL_SUBSYSTEMS(configured, dns)
 }
 
-/* Allocates or frees the private state of a part. */
+/* Allocates or frees the private state of a subsystem. */
 static void set_state(struct hm_dns *dns, const struct hm_dns_subsystem *part, bool is_there)
 {
     void **state = (void **)(void *)((char *)dns + part->keeps.at);
@@ -261,7 +261,7 @@ static void on_fini(struct hm_module_ctx *ctx)
     if (!dns->ctx) {
         return; /* never initialized */
     }
-    if (dns->server) { /* first, because its threads use data of the parts */
+    if (dns->server) { /* first, because its threads use data of the subsystems */
         hm_dns_server_stop(dns->server);
     }
     HM_DNS_CALL_SUBSYSTEMS(fini, dns)

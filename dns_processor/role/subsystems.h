@@ -1,6 +1,6 @@
-/* The parts (subsystems) of the dns role. Each part is one source file with private state, and
+/* The parts of the dns role. Each subsystem is one source file with private state, and
  * one row of the table in subsystems.c. struct hm_dns holds the shared state. The module's hooks
- * call the parts in table order. */
+ * call the subsystems in table order. */
 #pragma once
 
 #include "core/roles/clock_check.h"
@@ -46,21 +46,21 @@ struct hm_dns {
      */
     bool changes_wait;
 
-    /* ---- private state: one field per part, named after the part ---- */
+    /* ---- private state: one field per subsystem, named after the subsystem ---- */
     struct hm_dns_gathered *gathered; /* dns_role.c */
 #define SUBSYSTEM(name) struct hm_dns_##name *name;
 #include "dns_processor/role/subsystems.def"
 #undef SUBSYSTEM
 };
 
-/* Describes the field of struct hm_dns that points to a part's private state. The state is
+/* Describes the field of struct hm_dns that points to a subsystem's private state. The state is
  * allocated and zeroed before the first hook, and freed after the last hook. */
 #define HM_DNS_STATE(field)                                                 \
     {                                                                       \
         offsetof(struct hm_dns, field), sizeof *((struct hm_dns *)0)->field \
     }
 
-/* The hooks of a part. Unused hooks are NULL. */
+/* The hooks of a subsystem. Unused hooks are NULL. */
 struct hm_dns_subsystem {
     struct {
         size_t at;
@@ -76,19 +76,19 @@ struct hm_dns_subsystem {
     void (*configured)(struct hm_dns *dns);
     enum hm_status (*start)(struct hm_dns *dns, struct hm_buf *error);
     /* Called when the catalog or the records have changed. `dns->complete` indicates whether
-     * they are fully loaded. Earlier parts, and the live answers, have already applied the
+     * they are fully loaded. Earlier subsystems, and the live answers, have already applied the
      * change. */
     void (*changed)(struct hm_dns *dns, const struct hm_change_note *note);
-    /* Handles a request to the dns role. Returns false if the request is for another part. */
+    /* Handles a request to the dns role. Returns false if the request is for another subsystem. */
     bool (*requested)(struct hm_dns *dns, const struct hm_role_request *request);
     /* Handle the result of a write, and the reply to a request that this node sent. Both return
-     * false if the write or request belongs to another part. */
+     * false if the write or request belongs to another subsystem. */
     bool (*written)(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer);
     bool (*answered)(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply);
     /* Called when `deadline` has passed, and also directly after a hook that has set it to 0. */
     void (*tick)(struct hm_dns *dns, hm_ms now);
     hm_ms (*deadline)(const struct hm_dns *dns); /* HM_NEVER: no tick is needed */
-    /* Returns true if the part needs the committed images of the zone (committed_zones.h).
+    /* Returns true if the subsystem needs the committed images of the zone (committed_zones.h).
      * Called again, after `changed`, when settings of zones have changed. */
     bool (*needs_image)(const struct hm_dns *dns, const struct hm_dns_named *zone);
     /* Called when a committed zone has a new image: its records changed, its serial was raised
@@ -98,23 +98,23 @@ struct hm_dns_subsystem {
     void (*zone_changed)(struct hm_dns *dns, const char *zone, const struct hm_dns_image *image);
     void (*status)(struct hm_dns *dns);
     void (*metrics)(struct hm_dns *dns);
-    /* Adds the states of the part's transfers to a list (transfer_states.h). */
+    /* Adds the states of the subsystem's transfers to a list (transfer_states.h). */
     void (*transfers)(struct hm_dns *dns, json_t *states);
-    /* Frees the part. The server has stopped. Also called after `configure` or `start` has
+    /* Frees the subsystem. The server has stopped. Also called after `configure` or `start` has
      * failed. */
     void (*fini)(struct hm_dns *dns);
 };
 
 extern const struct hm_dns_subsystem *const hm_dns_subsystems[]; /* NULL at the end */
 
-/* Calls a function of each part that has it, in the order of the table. */
+/* Calls a function of each subsystem that has it, in the order of the table. */
 #define HM_DNS_CALL_SUBSYSTEMS(function, ...)                                        \
     for (size_t subsystem_at = 0; hm_dns_subsystems[subsystem_at]; subsystem_at++) { \
         if (hm_dns_subsystems[subsystem_at]->function) {                             \
             hm_dns_subsystems[subsystem_at]->function(__VA_ARGS__);                  \
         }                                                                            \
     }
-/* Like HM_DNS_CALL_SUBSYSTEMS, but stops when a part returns true. */
+/* Like HM_DNS_CALL_SUBSYSTEMS, but stops when a subsystem returns true. */
 #define HM_DNS_OFFER_TO_SUBSYSTEMS(taken, function, ...)                                         \
     for (size_t subsystem_at = 0; !(taken) && hm_dns_subsystems[subsystem_at]; subsystem_at++) { \
         (taken) = hm_dns_subsystems[subsystem_at]->function &&                                   \

@@ -3,7 +3,7 @@
 
 #include "core/node/consumer/initial_sync.h"
 
-/* The initial sync of a consumer, which the code calls its bootstrap. The consumer loads the
+/* The initial sync of a consumer. The consumer loads the
  * records page by page, and then requests the latest config from every host. */
 struct hm_initial_sync {
     bool done;

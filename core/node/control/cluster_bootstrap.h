@@ -41,7 +41,7 @@ void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_reque
 
 /* Bootstraps a cluster with this node as its only member. */
 void hm_cluster_bootstrap_create(struct hm_node *node);
-/* Enters phase FOUNDING with a new cluster id. Also resumes a bootstrap that a restart
+/* Enters phase BOOTSTRAPPING with a new cluster id. Also resumes a bootstrap that a restart
  * interrupted. */
 void hm_cluster_bootstrap_continue(struct hm_node *node);
 

@@ -28,7 +28,7 @@
 /* Processing time per second that the requests from one address may use. */
 #define SECOND_MS 1000u
 #define SHARE_US  500000u
-/* Lists and pages are rejected while the act queue holds more than this many bytes. */
+/* Lists and pages are rejected while the I/O queue holds more than this many bytes. */
 #define WAITING_BYTES (16u << 20)
 /* Limits for large role requests that await a response, per requesting node and in total. The
  * node that handles or forwards such a request retains its body until the response. */

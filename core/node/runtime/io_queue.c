@@ -1,4 +1,4 @@
-/* The queue of acts: the I/O actions, such as sends and disk writes, that the node asks its
+/* The queue of I/O actions, such as sends and disk writes, that the node asks its
  * adapter to perform. */
 #include "core/node/runtime/io_queue.h"
 

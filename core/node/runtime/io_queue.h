@@ -1,4 +1,4 @@
-/* The queue of acts: the I/O actions, such as sends and disk writes, that the node asks its
+/* The queue of I/O actions, such as sends and disk writes, that the node asks its
  * adapter to perform. */
 #pragma once
 
@@ -30,9 +30,9 @@ struct hm_io_queue {
  * log. There is no limit at log level debug. */
 void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *event,
                      const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* Queues an act. Copies `act->bytes`, but not `act->ops`. */
+/* Queues an action. Copies `action->bytes`, but not `action->ops`. */
 void hm_io_queue_add(struct hm_node *node, const struct hm_io_action *action);
-/* Pops the oldest act into `out`. Returns false if the queue is empty. */
+/* Pops the oldest action into `out`. Returns false if the queue is empty. */
 bool hm_io_queue_next(struct hm_node *node, struct hm_io_action *out);
 /* Sends a message over the transport that its policy allows. A message that is too large for a
  * datagram is sent over a stream. A message to this node itself is delivered in the next pump.

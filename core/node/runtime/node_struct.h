@@ -1,4 +1,4 @@
-/* struct hm_node: the state that all parts (subsystems) of a node share. Only core/node includes
+/* struct hm_node: the state that all subsystems of a node share. Only core/node includes
  * this header. */
 #pragma once
 
@@ -126,7 +126,7 @@ struct hm_node {
     struct hm_pusher pusher;
     struct hm_lite_leases lite_leases;
 
-    /* Messages, requests and acts. */
+    /* Messages, requests and actions. */
     struct hm_arena arena; /* memory for the message that is being handled */
     bool fed;              /* there was input since the last pump */
     struct hm_io_queue actions;
@@ -142,7 +142,7 @@ struct hm_node {
     size_t kept_count;
 
     struct hm_subsystem_sets subsystems;
-    /* The state of each part, node->NAME, which is opaque to the other parts. */
+    /* The state of each subsystem, node->NAME, which is opaque to the other subsystems. */
 #define HM_SUBSYSTEM(name) struct hm_##name *name;
 #define HM_ENGINE(name)
 #include "core/node/runtime/subsystems.def"
@@ -157,8 +157,8 @@ static inline bool hm_node_is_refused(const struct hm_node *node)
     return node->phase == HM_PHASE_JOINING && node->refusal != HM_OK;
 }
 
-/* Marks a part as busy or idle. An idle part is not ticked, pumped or queried for its deadline.
- * All parts are initially busy. */
+/* Marks a subsystem as busy or idle. An idle subsystem is not ticked, pumped or queried for its
+ * deadline. All subsystems are initially busy. */
 static inline void hm_node_set_busy(struct hm_node *node, enum hm_subsystem_row row, bool busy)
 {
     uint64_t bit = UINT64_C(1) << row;

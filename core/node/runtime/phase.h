@@ -1,6 +1,6 @@
 /* The lifecycle phases of a node, and the only functions that change the phase.
  *
- *                              FOUNDING
+ *                           BOOTSTRAPPING
  *                             ^        \
  *                            /          v
  *     NEW -> IDENTIFYING -> JOINING -> ADOPTING -> MEMBER -> LEAVING

@@ -1,5 +1,4 @@
-/* The interface of a part. A part is a subsystem of a node, with one source file and one row in
- * subsystems.def. */
+/* The interface of a subsystem. Each subsystem of a node has one row in subsystems.def. */
 #pragma once
 
 #include "core/node/runtime/phase.h"
@@ -7,7 +6,7 @@
 #define HM_IN(phase)  (1u << HM_PHASE_##phase)
 #define HM_IN_CLUSTER (HM_IN(MEMBER) | HM_IN(LEAVING))
 
-/* The condition, in addition to the phase, under which a part is ticked. */
+/* The condition, in addition to the phase, under which a subsystem is ticked. */
 enum hm_subsystem_needs {
     HM_NEEDS_NOTHING,
     HM_NEEDS_LOG,  /* this node participates in the event log, and is not fenced */
@@ -25,34 +24,35 @@ enum hm_subsystem_row {
     HM_ROW_COUNT,
 };
 
-/* Bit sets of parts, indexed by HM_ROW_NAME, so that absent hooks cost no time. */
+/* Bit sets of subsystems, indexed by HM_ROW_NAME, so that absent hooks cost no time. */
 struct hm_subsystem_sets {
-    uint64_t tick; /* parts that have this hook */
+    uint64_t tick; /* subsystems that have this hook */
     uint64_t deadline;
     uint64_t pump;
     uint64_t settle;
     uint64_t phase[HM_PHASE_COUNT];
-    uint64_t needs[HM_NEEDS_COUNT]; /* parts whose needs are met */
-    /* Parts that have something to do (hm_node_set_busy). Others are not called. */
+    uint64_t needs[HM_NEEDS_COUNT]; /* subsystems whose needs are met */
+    /* Subsystems that have something to do (hm_node_set_busy). Others are not called. */
     uint64_t busy;
 };
 
-/* The hooks of a part. Each hook may be NULL. core/node/subsystems.c calls the parts in the order
- * of subsystems.def. */
+/* The hooks of a subsystem. Each hook may be NULL. core/node/subsystems.c calls the subsystems in
+ * the order of subsystems.def. */
 struct hm_subsystem {
-    /* Size of the part's state struct, which is initially zeroed. node->NAME points to the
+    /* Size of the subsystem's state struct, which is initially zeroed. node->NAME points to the
      * struct. */
     size_t size;
     void (*init)(struct hm_node *node);
     /* Called after the data directory was read, when the node's id, boot and cluster are known. */
     void (*start)(struct hm_node *node);
-    /* The phases in which the part is ticked and queried for its deadline; 0: all phases except
-     * NEW and STOPPED. */
+    /* The phases in which the subsystem is ticked and queried for its deadline; 0: all phases
+     * except NEW and STOPPED. */
     unsigned phases;
     enum hm_subsystem_needs needs;
     void (*tick)(struct hm_node *node);
     hm_ms (*deadline)(const struct hm_node *node); /* when a tick is next useful */
-    /* Called after each input, repeatedly until no part has produced work for another part. */
+    /* Called after each input, repeatedly until no subsystem has produced work for another
+     * subsystem. */
     void (*pump)(struct hm_node *node);
     void (*settle)(struct hm_node *node); /* called once after all pumps */
     /* The stream to this address broke, or could not be opened. `member` is the member at that

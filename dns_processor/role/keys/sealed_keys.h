@@ -21,7 +21,8 @@
 struct hm_dns;
 
 /* Returns true if this node has the secret and can therefore read and add keys. Otherwise starts
- * fetching the secret; once it arrives, the parts' `changed` hook is called with scope dns.secrets.
+ * fetching the secret; once it arrives, the subsystems' `changed` hook is called with scope
+ * dns.secrets.
  */
 bool hm_dns_keys_ready(struct hm_dns *dns);
 

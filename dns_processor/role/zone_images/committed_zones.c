@@ -35,7 +35,7 @@ struct published {
     struct hm_dns_image *image_of; /* `plain` that `image` was made from */
     uint64_t image_signer;
     struct hm_dns_history history;
-    bool has_changed; /* the parts have not been notified yet */
+    bool has_changed; /* the subsystems have not been notified yet */
 };
 
 struct hm_dns_committed_zones {
@@ -115,7 +115,7 @@ static bool has_changed(const struct hm_dns_image *before, const struct hm_dns_i
            hm_dns_image_walk_next(&walk, &old, &now);
 }
 
-/* Calls the hook `zone_changed` of all parts, for all zones that have changed. */
+/* Calls the hook `zone_changed` of all subsystems, for all zones that have changed. */
 static void notify_subsystems(struct hm_module_ctx *ctx, void *)
 {
     if (!ctx) {
