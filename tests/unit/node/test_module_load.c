@@ -9,7 +9,8 @@ static void *load(const char *name, const struct hm_module **module)
 {
     char path[512];
     snprintf(path, sizeof path, "%s/%s.so", MODULES, name);
-    void *library = dlopen(path, RTLD_NOW | RTLD_LOCAL);
+    /* Lazy, because the commands of a module call functions of the CLI, which this test lacks. */
+    void *library = dlopen(path, RTLD_LAZY | RTLD_LOCAL);
     if (!library) {
         fail_msg("%s", dlerror());
     }

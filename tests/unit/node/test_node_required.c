@@ -149,7 +149,7 @@ TEST(test_a_restart_is_no_loss)
     finish(&cluster);
 }
 
-TEST(test_too_many_roles_under_bootstraps_are_refused)
+TEST(test_too_many_tracked_roles_are_refused)
 {
     static const char *const many[] = {"a", "b", "c", "d", "e", "f", "g", "h", "i",
                                        "j", "k", "l", "m", "n", "o", "p", "q", NULL};
@@ -160,7 +160,7 @@ TEST(test_too_many_roles_under_bootstraps_are_refused)
     module.tracked_roles = many;
     struct hm_node *node = hm_node_new(&cluster.configs[0], &error);
     assert_int_equal(hm_node_start(node, 1, 1, NULL, 0, &error), HM_TOO_LARGE);
-    assert_non_null(strstr(hm_buf_text(&error), "17 roles under `bootstraps`"));
+    assert_non_null(strstr(hm_buf_text(&error), "17 roles under `tracked_roles`"));
     hm_node_free(node);
     finish(&cluster);
 }

@@ -648,7 +648,7 @@ TEST(test_no_rule_is_pushed_out)
     announce_wiki(state, 2, "allow=private", 0, 1);
     for (unsigned first = 1; first <= 16384; first += HM_VHOSTS_MAX) {
         struct hm_outcome outcome = announce_wiki(state, 3, "allow=private", first, HM_VHOSTS_MAX);
-        assert_int_equal(strstr(outcome.reason, "can store only") != NULL,
+        assert_int_equal(strstr(outcome.reason, "can hold only") != NULL,
                          first + HM_VHOSTS_MAX > 16384);
     }
     assert_string_equal(rule_of(state, "s16384.test"), "open");
