@@ -76,10 +76,14 @@ def check_commands(name):
         # The findings depend on this machine, but doctor must complete its checks.
         report = hivemind("doctor", "-c", node.file, "--format", "json")
         assert report.returncode >= 0 and "findings" in json.loads(report.stdout), report
-        configuration = cluster.add("other", other, f"control, {name}").file
-        for command in ("check-config",), ("run", "-c"):
-            refusal = hivemind(*command, configuration)
-            assert refusal.returncode == 1 and f"unknown role '{name}': valid values are" in refusal.stderr, refusal
+        if name == "consul":  # enabled by a setting of the http role, which loads the module when the node starts
+            refusal = hivemind("run", "-c", cluster.add("other", other, "control, http", "http: {consul: yes}\n").file)
+            assert refusal.returncode > 0 and "module consul is not installed" in refusal.stderr, refusal
+        else:
+            configuration = cluster.add("other", other, f"control, {name}").file
+            for command in ("check-config",), ("run", "-c"):
+                refusal = hivemind(*command, configuration)
+                assert refusal.returncode == 2 and f"unknown role '{name}': valid values are" in refusal.stderr, refusal
 
 
 def check_deletion(name):
