@@ -55,8 +55,8 @@ static inline uint64_t hm_role_write(struct hm_module_ctx *ctx, const char *scop
 {
     struct hm_module_condition same = {hm_name_of(scope), key, index};
     struct hm_module_change change = {same.scope, key, value.size > 0, value};
-    return hm_module_write(ctx, &(struct hm_module_write){&same, 1, &change, 1},
-                           hm_module_now(ctx) + timeout_ms);
+    struct hm_module_write request = {&same, 1, &change, 1};
+    return hm_module_write(ctx, &request, hm_module_now(ctx) + timeout_ms);
 }
 
 #ifdef __cplusplus

@@ -61,6 +61,14 @@ def test_plugins_use_only_the_public_api():
     assert not violations, "\n" + "\n".join(violations)
 
 
+def test_headers_compile_as_cpp():
+    with tempfile.TemporaryDirectory() as directory:
+        stage = pathlib.Path(directory)
+        install_headers(stage)
+        includes = "".join(f"#include <hivemind/{header.name}>\n" for header in sorted(stage.glob("include/hivemind/*.h")))
+        subprocess.run(["g++", "-Iinclude", "-fsyntax-only", "-x", "c++", "-"], input=includes, cwd=stage, text=True, check=True)
+
+
 def test_private_uses_are_detected():
     with tempfile.TemporaryDirectory() as directory:
         stage = pathlib.Path(directory)

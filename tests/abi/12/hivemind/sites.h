@@ -43,7 +43,7 @@ struct hm_nginx_search {
 
 static inline void hm_nginx_visit_instance(void *context, const struct hm_module_instance *instance)
 {
-    struct hm_nginx_search *search = context;
+    struct hm_nginx_search *search = (struct hm_nginx_search *)context;
     if (hm_name_equal_nocase(instance->host, search->host)) {
         search->announces = true;
         search->is_member = search->is_member || hm_nginx_is_member_at(search->ctx, instance->addr);
