@@ -28,19 +28,34 @@ static bool modules_accept(const char *file, const struct hm_settings *settings,
 {
     struct hm_node_config config = {
         .name = hm_name_of("check"),
-        .role_count = settings->role_count,
         .modules = settings->modules,
         .sections = settings->sections,
         .root = settings->root,
         .module_count = settings->module_count,
     };
-    memcpy(config.roles, settings->roles, sizeof config.roles);
+    HM_EACH(settings->roles, settings->role_count, role) {
+        if (HM_FIND(settings->modules, settings->module_count, module,
+                    hm_name_is(role, (*module)->name))) { /* not one of settings->unloaded */
+            config.roles[config.role_count++] = *role;
+        }
+    }
     hm_buf_printf(error, "%s: ", file);
     struct hm_node *node = hm_node_new(&config, error);
     bool accepted = node != NULL;
     hm_buf_append_text(error, "\n");
     hm_node_free(node);
     return accepted;
+}
+
+static void warn_unloaded_plugins(const struct hm_settings *settings)
+{
+    struct hm_bytes rest = hm_buf_view(&settings->unloaded);
+    for (struct hm_bytes line; hm_text_line(&rest, &line);) {
+        fprintf(stderr,
+                "warning: %.*s, so its settings were not checked. If you trust it, rerun with "
+                "--modules\n",
+                HM_TEXT(line));
+    }
 }
 
 /* Warns about ignored API paths. They are not errors, because the node starts without them. */
@@ -230,7 +245,8 @@ enum { KEY_MODULES = 0x400, KEY_RELOAD };
 
 static const struct argp_option options[] = {
     {"modules", KEY_MODULES, NULL, 0,
-     "Also load the third-party modules that FILE lists under `modules`. This runs their code"},
+     "Also load and check the third-party plugins that FILE refers to: the modules under "
+     "`modules`, and DNS filters. This runs their code"},
     {"reload", KEY_RELOAD, "PID", 0,
      "If FILE is valid, reload the node with this process ID. Fails if a change requires a "
      "restart"},
@@ -284,6 +300,7 @@ static int run_check_config(struct hm_given *given)
         keeps_name(file, &settings, &error) &&
         can_start(file, &settings, own->reload != 0, &error)) {
         printf("%s: ok\n", file);
+        warn_unloaded_plugins(&settings);
         warn_ignored_paths(file, &loader);
         return compare_with_node(file, &settings, own->reload);
     }

@@ -149,6 +149,9 @@ static const struct hm_module *open_module(const char *path, const char *name, s
             error,
             "%s is not a Hivemind module: it does not export hm_module (see hivemind/module.h)",
             path);
+    } else if (module->abi >> 16 == 0) {
+        hm_buf_printf(error, "module %s has an invalid ABI: set .abi = HM_MODULE_ABI in hm_module",
+                      name);
     } else if (!hm_abi_is_supported(module->abi >> 16)) {
         hm_buf_printf(
             error,
@@ -251,7 +254,7 @@ const struct hm_commands *hm_loader_commands(const struct hm_loader *loader, con
     if (commands && !hm_abi_is_supported(commands->abi)) {
         hm_buf_printf(error,
                       "the commands of module %s have ABI %u, but this version of Hivemind "
-                      "supports %u to %u. Rebuild %s" SUFFIX,
+                      "supports %u to %u. Rebuild %s" SUFFIX " with .abi = HM_ABI",
                       name, commands->abi, HM_ABI_OLDEST, HM_ABI, name);
         commands = NULL;
     }
@@ -265,7 +268,7 @@ const struct hm_admin *hm_loader_admin(const struct hm_loader *loader, const cha
     if (admin && !hm_abi_is_supported(admin->abi)) {
         hm_buf_printf(error,
                       "hm_admin of module %s has ABI %u, but this version of Hivemind supports %u "
-                      "to %u. Rebuild %s" SUFFIX,
+                      "to %u. Rebuild %s" SUFFIX " with .abi = HM_ABI",
                       name, admin->abi, HM_ABI_OLDEST, HM_ABI, name);
         admin = NULL;
     }
@@ -285,11 +288,46 @@ bool hm_loader_is_role(struct hm_loader *loader, const char *name)
 
 /* ---- paths of the HTTP API ---- */
 
-bool hm_loader_is_below(const char *path, const char *name)
+static bool is_below(const char *path, const char *name)
 {
     size_t size = strlen(name);
     return path[0] == '/' && strncmp(path + 1, name, size) == 0 &&
            (path[1 + size] == '/' || path[1 + size] == '\0');
+}
+
+static bool is_missing(const char *text)
+{
+    return !text || !*text;
+}
+
+/* Returns true if `path` has a {name} without a row in its parameters. */
+static bool has_undeclared_parameter(const struct hm_http_path *path)
+{
+    for (const char *at = path->path; (at = strchr(at, '{')) != NULL; at++) {
+        struct hm_bytes name = {(const uint8_t *)at + 1, strcspn(at + 1, "}")};
+        if (!HM_FIND(path->parameters.keys, path->parameters.count, key,
+                     hm_text_is(name, key->name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_loader_check_http_path(const struct hm_http_path *path, const char *name,
+                               struct hm_buf *fault)
+{
+    if (!path->path || !is_below(path->path, name)) {
+        hm_buf_printf(fault, "does not begin with /%s", name);
+    } else if (is_missing(path->help) || !path->example || !path->response) {
+        hm_buf_append_text(fault, "must set .help, .example and .response");
+    } else if (HM_FIND(path->parameters.keys, path->parameters.count, key, is_missing(key->help))) {
+        hm_buf_append_text(fault, "has a parameter without .help");
+    } else if (has_undeclared_parameter(path)) {
+        hm_buf_append_text(fault, "has a name in braces that is not in .parameters");
+    } else {
+        return true;
+    }
+    return false;
 }
 
 const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, const char *name,
@@ -300,15 +338,16 @@ const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, 
     if (found && !hm_abi_is_supported(found->abi)) {
         hm_buf_printf(complaints,
                       "%sthe API paths of module %s have ABI %u, but this version of Hivemind "
-                      "supports %u to %u",
+                      "supports %u to %u: rebuild the module with .abi = HM_ABI",
                       complaints->size ? "; " : "", name, found->abi, HM_ABI_OLDEST, HM_ABI);
         return NULL;
     }
     for (const struct hm_http_path *path = found ? found->list : NULL; path && path->method;
          path++) {
-        if (!hm_loader_is_below(path->path, name)) {
-            hm_buf_printf(complaints, "%spath %s of module %s does not begin with /%s",
-                          complaints->size ? "; " : "", path->path, name, name);
+        HM_LOCAL(hm_buf, fault);
+        if (!hm_loader_check_http_path(path, name, &fault)) {
+            hm_buf_printf(complaints, "%spath %s of module %s %s", complaints->size ? "; " : "",
+                          path->path ? path->path : "NULL", name, hm_buf_text(&fault));
         }
     }
     return found ? found->list : NULL;
@@ -337,7 +376,8 @@ static const char *check_control_hooks(const struct hm_control_hooks *hooks)
 {
     struct hm_name name;
     if (!hm_abi_is_supported(hooks->abi)) {
-        return "this version of Hivemind does not support its ABI. Rebuild the module";
+        return "this version of Hivemind does not support its ABI. Rebuild the module with .abi = "
+               "HM_ABI";
     }
     if (!hooks->role || !hm_name_set(&name, hooks->role, strlen(hooks->role))) {
         return "`role` is not the name of a role";

@@ -31,10 +31,9 @@ struct hm_loader {
     size_t place_count;
     const struct hm_module *modules[HM_LOADER_MODULES_MAX];
     size_t module_count;
-    bool ignores_configured_paths; /* set by the caller: ignore the paths under `modules` of the
-                                      configuration */
-    bool starts;    /* set by the caller: a node is about to start with the configuration */
-    bool left_away; /* a path was ignored, and a module was not found elsewhere */
+    /* Set by the caller: load no code from paths in the configuration. */
+    bool ignores_configured_paths;
+    bool starts; /* set by the caller: a node is about to start with the configuration */
 };
 
 /* Adds a directory to search, or a single module file. */
@@ -75,8 +74,10 @@ void hm_loader_control_sides(const struct hm_loader *loader, struct hm_control_s
  * programs without a loader, such as the simulator. */
 const struct hm_host_extension *hm_loader_host_extension(const char *name, struct hm_buf *error)
     __attribute__((weak));
-/* Returns true if the path is under /NAME. Role http ignores a module's other paths. */
-bool hm_loader_is_below(const char *path, const char *name);
+/* Returns true if role http can serve and document this path of the module NAME. Otherwise appends
+ * the rest of a sentence that begins with the path to `fault`, and role http ignores the path. */
+bool hm_loader_check_http_path(const struct hm_http_path *path, const char *name,
+                               struct hm_buf *fault);
 /* The names of all modules that can be found, in order. */
 struct hm_module_names {
     char **items;

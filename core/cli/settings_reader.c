@@ -138,20 +138,55 @@ static void report_unknown(struct hm_loader *loader, const struct hm_conf_node *
                          ". To load a custom module, set `modules: [DIRECTORY]`", errors);
 }
 
-/* Reports a module that was not loaded, because an untrusted configuration must not run its own
- * modules. */
-static void report_untrusted(const struct hm_conf_node *item, const char *what, const char *place,
-                             struct hm_conf_errors *errors)
+static void note_unloaded(struct hm_settings *settings, const struct hm_conf_node *node,
+                          const char *what)
 {
-    hm_conf_error(errors, &item->origin,
-                  "%s %s is not built in, and the third-party modules in %s were not loaded. If "
-                  "you trust them, rerun with --modules",
-                  what, HM_QUOTED(item->text), HM_QUOTED(place));
+    const struct hm_conf_origin *at = &node->origin;
+    hm_buf_printf(&settings->unloaded, "%s:%u:%u: the third-party %s %s was not loaded\n", at->file,
+                  at->line, at->column, what, HM_QUOTED(node->text));
 }
 
+static bool contains_code(const struct hm_conf_node *node)
+{
+    bool contains = node->key && node->key->is_code_file && node->text;
+    for (const struct hm_conf_node *child = node->first; child && !contains; child = child->next) {
+        contains = contains_code(child);
+    }
+    return contains;
+}
+
+static void note_code_files(struct hm_settings *settings, const struct hm_conf_node *node)
+{
+    if (node->key && node->key->is_code_file && node->text) {
+        note_unloaded(settings, node, "plugin");
+    }
+    for (const struct hm_conf_node *child = node->first; child; child = child->next) {
+        note_code_files(settings, child);
+    }
+}
+
+/* Removes each list item that contains a key with `is_code_file`, so that no module can load the
+ * file. */
+static void remove_code_files(struct hm_settings *settings, struct hm_conf_node *parent)
+{
+    parent->last = NULL;
+    for (struct hm_conf_node **link = &parent->first, *child; (child = *link) != NULL;) {
+        if (parent->shape == HM_CONF_LIST && contains_code(child)) {
+            note_code_files(settings, child);
+            *link = child->next;
+            parent->count--;
+        } else {
+            remove_code_files(settings, child);
+            parent->last = child;
+            link = &child->next;
+        }
+    }
+}
+
+/* `untrusted` has the names of the modules that are installed, but must not be loaded. */
 static void load_named(struct hm_settings *settings, struct hm_loader *loader,
                        const struct hm_conf_node *list, const char *what, enum hm_module_kind kind,
-                       const char *left_away, struct hm_conf_errors *errors)
+                       const struct hm_module_names *untrusted, struct hm_conf_errors *errors)
 {
     HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(loader);
     for (const struct hm_conf_node *item = list; item; item = item->next) {
@@ -165,9 +200,9 @@ static void load_named(struct hm_settings *settings, struct hm_loader *loader,
             settings->modules[settings->module_count++] = module;
         } else if (!module && why.size) {
             hm_conf_error(errors, &item->origin, "%s", hm_buf_text(&why));
-        } else if (!module && left_away) {
-            loader->left_away = true;
-            report_untrusted(item, what, left_away, errors);
+        } else if (!module && HM_FIND(untrusted->items, untrusted->count, name,
+                                      strcmp(*name, item->text) == 0)) {
+            note_unloaded(settings, item, what);
         } else if (!module && names.count == 0) {
             report_no_modules(loader, item, what, errors);
         } else if (!module) {
@@ -186,21 +221,20 @@ static void report_bad_path(const struct hm_conf_node *path, int why, struct hm_
 static void load_modules(struct hm_settings *settings, struct hm_loader *loader,
                          const struct hm_conf_node *peeked, struct hm_conf_errors *errors)
 {
-    const char *left_away = NULL;
+    HM_LOCAL(hm_loader, ignored);
     for (const struct hm_conf_node *path = hm_conf_first(peeked, "modules"); path;
          path = path->next) {
         if (access(path->text, R_OK) != 0) {
             report_bad_path(path, errno, errors);
-        } else if (loader->ignores_configured_paths) {
-            left_away = path->text;
         } else {
-            hm_loader_add_path(loader, path->text);
+            hm_loader_add_path(loader->ignores_configured_paths ? &ignored : loader, path->text);
         }
     }
+    HM_AUTO(hm_module_names_fini) struct hm_module_names untrusted = hm_loader_names(&ignored);
     hm_loader_add_defaults(loader);
     load_named(settings, loader, hm_conf_first(peeked, "middlewares"), "middleware",
-               HM_MODULE_MIDDLEWARE, left_away, errors);
-    load_named(settings, loader, hm_conf_first(peeked, "roles"), "role", HM_MODULE_ROLE, left_away,
+               HM_MODULE_MIDDLEWARE, &untrusted, errors);
+    load_named(settings, loader, hm_conf_first(peeked, "roles"), "role", HM_MODULE_ROLE, &untrusted,
                errors);
 }
 
@@ -359,9 +393,14 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
         load_modules(&settings, loader, hm_conf_root(peeked), &errors);
         hm_conf_free(peeked);
         size_t module_errors = errors.count;
+        enum hm_conf_mode mode = settings.unloaded.size ? HM_CONF_PARTIAL : HM_CONF_WHOLE;
         struct hm_conf *conf = parse_sources(
-            &sources, build_schema(&settings.arena, loader, &settings), HM_CONF_WHOLE, &errors);
+            &sources, build_schema(&settings.arena, loader, &settings), mode, &errors);
         bool reads = errors.count == 0;
+        if (reads && loader->ignores_configured_paths) {
+            /* The tree is const only for its readers. */
+            remove_code_files(&settings, (struct hm_conf_node *)hm_conf_root(conf));
+        }
         if (reads) {
             adopt_tree(&settings, conf);
             check_advertise(settings.root, &errors);
@@ -375,10 +414,7 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
             *out = settings;
         } else {
             status = HM_BAD_CONFIG;
-            if (loader->left_away) {
-                errors.count = module_errors; /* drop key errors, because the missing module's
-                                                 schema is unknown */
-            } else if (!reads && errors.count > module_errors) {
+            if (!reads && mode == HM_CONF_WHOLE && errors.count > module_errors) {
                 explain_error(&settings, loader, &sources, &reported);
                 errors.count = module_errors;
             }
@@ -528,6 +564,7 @@ void hm_settings_fini(struct hm_settings *settings)
 {
     HM_FREE_ALL(settings->join, settings->join_count, entry, hm_free(*entry));
     hm_conf_free(settings->conf);
+    hm_buf_fini(&settings->unloaded);
     hm_arena_fini(&settings->arena);
     *settings = (struct hm_settings){0};
 }

@@ -30,6 +30,9 @@ struct hm_settings {
     size_t role_count;
     char **join; /* "HOST" or "HOST:PORT" */
     size_t join_count;
+    /* One line for each third-party plugin that the loader's `ignores_configured_paths` has kept
+     * out. `roles` includes the role of such a plugin, but `modules` and `root` omit the plugin. */
+    struct hm_buf unloaded;
 };
 
 /* Reads `file` and its drop-in files, and loads their modules with `loader`. On failure, nothing

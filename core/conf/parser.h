@@ -30,6 +30,9 @@ enum hm_conf_mode {
     /* For the first pass, which finds out which modules to load: unknown keys of the root are
      * skipped, and nothing is required. */
     HM_CONF_PEEK,
+    /* For a schema that lacks the sections of some modules: unknown keys of the root are skipped.
+     */
+    HM_CONF_PARTIAL,
 };
 
 /* Creates an empty configuration. The schema must outlive it. */

@@ -20,9 +20,28 @@ const struct hm_conf_key *hm_conf_row(const struct hm_conf_schema *schema, const
     return HM_FIND(schema->keys, schema->count, key, strcmp(key->name, name) == 0);
 }
 
+/* Like HM_ASSERT, but names the key, because the caller may be a plugin, whose author does not have
+ * this source file. */
+static void assert_about_key(bool holds, const char *name, const char *claim)
+{
+    if (!holds) {
+        char text[256];
+        snprintf(text, sizeof text, "the setting '%s' that a module reads %s", name, claim);
+        hm_assert_failed(text, __FILE__, __LINE__);
+    }
+}
+
+static const struct hm_conf_key *require_row(const struct hm_conf_node *map, const char *name)
+{
+    HM_ASSERT(map && map->schema);
+    const struct hm_conf_key *row = hm_conf_row(map->schema, name);
+    assert_about_key(row != NULL, name, "must be in the module's schema");
+    return row;
+}
+
 const struct hm_conf_node *hm_conf_get(const struct hm_conf_node *map, const char *name)
 {
-    HM_ASSERT(map && map->schema && hm_conf_row(map->schema, name));
+    require_row(map, name);
     return hm_conf_child(map, name);
 }
 
@@ -35,10 +54,10 @@ bool hm_conf_is_set(const struct hm_conf_node *map, const char *name)
 static const struct hm_conf_node *value_of(const struct hm_conf_node *map, const char *name,
                                            unsigned types)
 {
-    HM_ASSERT(map && map->schema);
-    const struct hm_conf_key *row = hm_conf_row(map->schema, name);
-    HM_ASSERT(row && row->shape == HM_CONF_ONE && (types & (1u << row->type)));
-    return hm_conf_get(map, name);
+    const struct hm_conf_key *row = require_row(map, name);
+    assert_about_key(row->shape == HM_CONF_ONE && (types & (1u << row->type)), name,
+                     "must be a single value with the type of the accessor");
+    return hm_conf_child(map, name);
 }
 
 bool hm_conf_flag(const struct hm_conf_node *map, const char *name)

@@ -66,10 +66,11 @@ static bool authorize_request(struct hm_module_ctx *ctx, const struct hm_role_re
     struct hm_node *node = ctx->node;
     const struct hm_request_type *type = hm_request_table_find(ctx->module, request->number);
     if (!type) {
-        hm_incoming_answer_status(node, request->token, HM_WRONG_FEATURE,
-                                  "role %s on node %s does not support request %u, probably "
-                                  "because it runs a different release",
-                                  request->role, node->config.name.text, request->number);
+        hm_incoming_answer_status(
+            node, request->token, HM_WRONG_FEATURE,
+            "role %s on node %s does not support request %u: the node runs a different release, or "
+            "the module's .requests has no row for the request",
+            request->role, node->config.name.text, request->number);
         return false;
     }
     if (!(type->senders & sender)) {

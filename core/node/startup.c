@@ -51,7 +51,9 @@ static bool roles_have_modules(struct hm_node *node, struct hm_buf *error)
     for (size_t i = 0; i < config->role_count; i++) {
         if (!HM_FIND(config->modules, config->module_count, module,
                      implements_role(*module, &config->roles[i]))) {
-            hm_buf_printf(error, "no loaded module provides role %s", config->roles[i].text);
+            hm_buf_printf(error,
+                          "no loaded module provides role %s: its module must list it in .roles",
+                          config->roles[i].text);
             return false;
         }
         node->is_control = node->is_control || hm_name_is(&config->roles[i], "control");

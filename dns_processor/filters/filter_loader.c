@@ -9,7 +9,7 @@
 static const struct hm_conf_key keys[] = {
     {"name", HM_CONF_LABEL, .one_of = "plugin", .required = true, .live = true,
      .help = "name of a filter that is installed in Hivemind's module directory"},
-    {"file", HM_CONF_PATH, .one_of = "plugin", .required = true, .live = true,
+    {"file", HM_CONF_PATH, .one_of = "plugin", .required = true, .live = true, .is_code_file = true,
      .help = "path of the filter's shared object"},
     {"settings", HM_CONF_TEXT, HM_CONF_LISTS, .names = HM_CONF_TEXT, .live = true,
      .help = "settings passed to the filter; see its documentation"},
@@ -80,7 +80,7 @@ open_filter(const char *path, const struct hm_conf_origin *origin, struct hm_con
     } else if (!hm_abi_is_supported(number)) {
         hm_conf_error(errors, origin,
                       "filter %s was built for interface version %u, but this release has version "
-                      "%u: rebuild the filter",
+                      "%u: rebuild the filter with .abi = HM_DNS_FILTER_ABI",
                       path, number, HM_ABI);
     } else {
         return pad_filter_struct(filter);

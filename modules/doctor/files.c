@@ -69,6 +69,12 @@ void hm_check_configuration(struct hm_doctor *doctor)
             report_config_error(doctor, text);
         }
     }
+    rest = hm_buf_view(&doctor->settings.unloaded);
+    while (hm_text_line(&rest, &line)) {
+        hm_doctor_skip(doctor,
+                       "%.*s. To check its settings, run `hivemind check-config --modules %s`",
+                       HM_TEXT(line), doctor->file_word);
+    }
     if (doctor->has_settings && doctor->uid_known && stat(doctor->file, &about) == 0 &&
         !is_readable_by(&about, doctor->uid)) {
         hm_doctor_problem(doctor, "the node's user %s cannot read %s (mode %04o)", doctor->user,

@@ -17,7 +17,8 @@ static void add_module(struct list *list, const struct hm_loader *loader, const 
 {
     for (const struct hm_http_path *path = hm_loader_http_paths(loader, name, complaints);
          path && path->method; path++) {
-        if (!hm_loader_is_below(path->path, name)) {
+        HM_LOCAL(hm_buf, fault); /* already in `complaints` */
+        if (!hm_loader_check_http_path(path, name, &fault)) {
             continue;
         }
         HM_APPEND(list->items, list->count) = hm_http_module_route_new(name, path);

@@ -63,6 +63,9 @@ struct hm_conf_key {
      * Without a value, the module listens on all addresses except loopback. `hivemind check-config`
      * reports conflicts with other nodes on the machine. 0: not a listen address. */
     uint16_t listen_port;
+    /* For a PATH within a list item: the module loads the file as code. Commands that only inspect
+     * a configuration, such as `hivemind doctor`, remove the item before the module sees it. */
+    bool is_code_file;
 };
 
 /* The keys of a map. Key names must be unique. `help` describes the purpose of the map. */

@@ -162,10 +162,10 @@ struct hm_dns_filter {
                  const struct hm_dns_filter_environment *environment,
                  struct hm_conf_errors *errors);
     void (*fini)(void *state);
-    /* Called before the look-up. Returns GO_ON, REPLY or DROP. */
+    /* Called before the look-up. Returns CONTINUE, REPLY or DROP. */
     enum hm_dns_filter_action (*query)(void *state, struct hm_dns_exchange *exchange);
-    /* Called after the look-up. Returns GO_ON, TRUNCATE or DROP. Also called if a previous filter
-     * has dropped the answer, which is then final. */
+    /* Called after the look-up. Returns CONTINUE, TRUNCATE or DROP. Also called if a previous
+     * filter has dropped the answer, which is then final. */
     enum hm_dns_filter_action (*answer)(void *state, struct hm_dns_exchange *exchange);
     /* Called several times per second in the node's thread, for work such as logging. It must
      * return quickly. */
@@ -174,9 +174,9 @@ struct hm_dns_filter {
      * `size` describe the message that is sent. `next` is HM_DNS_TRUNCATE if the answer was
      * truncated, by a filter or because it was too large, and HM_DNS_DROP if there is none. */
     void (*sent)(void *state, const struct hm_dns_exchange *exchange);
-    /* Called after all `query` hooks have returned GO_ON, for a valid query of class IN. Not called
-     * for zone transfers, or for names in a zone that is signed, secondary, delegated or not yet
-     * loaded. */
+    /* Called after all `query` hooks have returned CONTINUE, for a valid query of class IN. Not
+     * called for zone transfers, or for names in a zone that is signed, secondary, delegated or not
+     * yet loaded. */
     enum hm_dns_lookup_result (*lookup)(void *state, struct hm_dns_lookup *lookup);
     /* Later releases add hooks here. */
 };

@@ -362,9 +362,10 @@ static void reject_request(struct hm_node *node, const struct hm_peer *to,
     struct hm_message message = HM_MSG(submitted, .call = submit->call, .status = (uint16_t)status,
                                        .reason = hm_bytes_of_text(reason));
     if (status == HM_DENIED && hm_get_varint(&in) == HM_MSG_request_write) {
-        message = HM_MSG(
-            answer, .call = submit->call, .status = HM_DENIED,
-            .reason = hm_bytes_of_text("a node can write only the records of its own roles"));
+        message = HM_MSG(answer, .call = submit->call, .status = HM_DENIED,
+                         .reason = hm_bytes_of_text(
+                             "cannot write the records: they belong to another role or another "
+                             "node, or the writing role does not set HM_FEEDS_STATE"));
     }
     hm_io_queue_send(node, to, &message);
 }

@@ -483,7 +483,7 @@ def test_modules():
         file = pathlib.Path(directory) / "node.yaml"
         shutil.copy(f"{directory}/odd.so", f"{directory}/even.so")
         (pathlib.Path(directory) / "none.so").write_bytes(
-            next((BUILD / "modules").glob("host.so")).read_bytes().replace(b"hm_module\0", b"hm_nodule\0"))
+            next((BUILD / "modules").glob("log.so")).read_bytes().replace(b"hm_module\0", b"hm_nodule\0"))
         for name, said in (("odd", "module odd has ABI 99, but"),
                            ("odd", f"Rebuild {directory}/odd.so"),
                            ("junk", f"cannot load module junk: {directory}/junk.so"),
@@ -504,7 +504,8 @@ def test_modules():
         expect(0, "check-config", file, said="ok")
         assert not marker.exists(), "role http has looked for paths in it"
         file.write_text(f"key_file: {valid_key()}\nroles: [spy]\nmodules: [{directory}]\nspy: {{a: b}}\n")
-        expect(2, "check-config", file, said=f"{file}:2:9: role 'spy' is not built in, and the third-party modules in '{directory}' were not loaded")
+        warning = expect(0, "check-config", file).stderr
+        assert f"{file}:2:9: the third-party role 'spy' was not loaded" in warning and "--modules" in warning, warning
         assert not marker.exists()
         expect(2, "check-config", "--modules", file, said="spy.so is not a Hivemind module")
         assert marker.exists()

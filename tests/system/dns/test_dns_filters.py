@@ -83,7 +83,7 @@ def test_findings():
                 ("{nsid: {}, chaos: {}}", 11, "mutually exclusive"),
                 ("{}", 0, "acl")):
             node = cluster.add(f"d{len(cluster.nodes)}", 9610, "dns", "join: [127.0.0.1]\n" + section(("127.0.0.1", 53), [text]))
-            done = hivemind("check-config", node.file)
+            done = hivemind("check-config", "--modules", node.file)
             where = f"{node.file}:{node.text.count(chr(10))}:{place + column}: "
             assert done.returncode == 2 and where in done.stderr and finding in done.stderr, (done, where)
 

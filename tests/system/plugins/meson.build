@@ -3,6 +3,7 @@ system_tests += [
   {'name': 'admin_hooks', 'script': files('test_admin_hooks.py'), 'suite': 'plain', 'timeout': 120},
   {'name': 'setup_steps', 'script': files('test_setup_steps.py'), 'suite': 'plain', 'timeout': 400},
   {'name': 'modules', 'script': files('test_modules.py'), 'suite': 'plain', 'timeout': 120},
+  {'name': 'plugin_mistakes', 'script': files('test_plugin_mistakes.py'), 'suite': 'plain', 'timeout': 120},
   {'name': 'public_api', 'script': files('test_public_api.py'), 'suite': 'unit', 'timeout': 120},
   {'name': 'deletion', 'script': files('test_deletion.py'), 'suite': 'plain_full', 'timeout': 3600, 'is_parallel': false,
    'priority': -1},

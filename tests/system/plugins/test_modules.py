@@ -82,7 +82,7 @@ def test_what_the_document_shows():
         modules = build(cluster.dir)
         runs_without_a_file(cluster.dir, modules)
         ports = free_ports(3)
-        text = f"modules: [{modules}]\nmiddlewares: [log, readonly]\nhttp: {{listen: '127.0.0.1:{ports[2]}'}}\n"
+        text = f"modules: [{modules}]\nmiddlewares: [log, auth, readonly]\nhttp: {{listen: '127.0.0.1:{ports[2]}'}}\n"
         nodes = [cluster.add("web1", ports[0], "control, hello, load, http", "control: {bootstrap: true}\n" + text)]
         nodes[0].start()
         until("the first one is healthy", nodes[0].is_healthy)
@@ -437,7 +437,7 @@ def test_a_dns_filter():
                                   ("names: [a.b], address: '::1'", "must be an IPv4 address"), ("", "names")):
             one.rewrite(block(settings))
             line = node.text[:node.text.index("plugin:")].count("\n") + 1
-            done = hivemind("check-config", node.file)
+            done = hivemind("check-config", "--modules", node.file)
             assert done.returncode == 2 and f":{line}:" in done.stderr and finding in done.stderr, done
         assert ask(server, "ads.example", A)[0] == NOERROR
 

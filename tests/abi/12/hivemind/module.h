@@ -383,7 +383,7 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
  * A record is a value identified by a scope and a key. Records are sorted by scope, then by key.
  * A role names its scopes ROLE.NAME. Only members with that role and control nodes can write them,
  * and hivemind/control.h declares their limits. A scope without a dot is shared by the roles in
- * auth.writers. */
+ * auth.writers. A role that reads or writes records requires HM_FEEDS_STATE. */
 
 /* Scopes that only the core modifies:
  * - hosts: the config of each host.
@@ -514,8 +514,8 @@ struct hm_module_write {
  * - HM_CONFLICT: a condition does not hold.
  * - HM_NO_QUORUM (the deadline passed), HM_SESSION_EXPIRED (this node was removed and rejoined):
  *   the outcome is unknown, and the write may still be committed.
- * - HM_DENIED: until the deadline, this node lacked the role of the scope, or a middleware on the
- *   control nodes rejected the write. */
+ * - HM_DENIED: until the deadline, this node lacked HM_FEEDS_STATE or the role of the scope, or
+ *   the scope's `is_owned` or a middleware on the control nodes rejected the write. */
 uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write *write,
                          hm_ms deadline);
 

@@ -1,0 +1,101 @@
+#!/usr/bin/env python3
+"""The ordinary mistakes of a plugin's author are explained, and commands that only inspect a configuration neither run
+its third-party plugins nor reject them."""
+
+import json
+import subprocess
+
+from cluster import BUILD, Cluster, free_ports, hivemind, main, until
+from paths import ROOT
+from test_http import Api
+
+ROLE = """#include <hivemind/http.h>
+#include <hivemind/module.h>
+static const struct hm_conf_key keys[] = {{.name = "size", .type = HM_CONF_INTEGER, .help = "a size"}};
+static const struct hm_conf_schema schema = {keys, 1, "A role."};
+static enum hm_status read_settings(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
+                                    const struct hm_conf_node *root, struct hm_buf *error)
+{
+    READ;
+    return HM_OK;
+}
+const struct hm_module hm_module = {
+    .abi = ABI, .name = "mine", .roles = (const char *const[]){"mine", NULL}, .schema = &schema, .init = read_settings};
+const struct hm_http_routes hm_http_routes = {.abi = HM_ABI, .list = (const struct hm_http_path[]){
+    {.method = "GET", .path = "/mine/complete", .help = "h", .example = "e", .response = "{}"},
+    {.method = "GET", .path = "/mine/bare", .help = "h"},
+    {.method = "GET", .path = "/mine/x/{name}", .help = "h", .example = "e", .response = "{}"},
+    {0}}};
+"""
+
+
+def compile_plugin(library, source, *flags):
+    library.parent.mkdir(exist_ok=True)
+    subprocess.run(["cc", "-shared", "-fPIC", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include", *flags, "-x", "c", "-",
+                    "-o", library], input=source, text=True, check=True)
+
+
+def build_role(cluster, abi="HM_MODULE_ABI", read=""):
+    compile_plugin(cluster.dir / "modules/mine.so", ROLE, f"-DABI={abi}", f"-DREAD={read}")
+
+
+def add_node(cluster, roles, text=""):
+    return cluster.add("a", free_ports(1)[0], f"control, {roles}",
+                       f"control: {{bootstrap: true}}\nmodules: [{cluster.dir}/modules]\n{text}")
+
+
+def test_errors_name_the_mistake():
+    with Cluster() as cluster:
+        node = add_node(cluster, "mine")
+        for mistake, phrase in (({"abi": "HM_ABI"}, "HM_MODULE_ABI"),
+                                ({"read": 'hm_conf_integer(section, "sise")'}, "'sise'"),
+                                ({"read": 'hm_conf_duration(section, "size")'}, "'size'")):
+            build_role(cluster, **mistake)
+            done = hivemind("check-config", "--modules", node.file)
+            assert done.returncode != 0 and phrase in done.stderr, done
+
+
+def test_incomplete_routes_are_ignored():
+    with Cluster() as cluster:
+        build_role(cluster)
+        port = free_ports(1)[0]
+        node = add_node(cluster, "mine, http", f"http: {{listen: '127.0.0.1:{port}'}}\n").start()
+        until("the node is healthy", node.is_healthy)
+        assert [path for path in Api(port).get("/openapi.json")["paths"] if path.startswith("/mine")] == ["/mine/complete"]
+        warning = hivemind("check-config", "--modules", node.file).stderr
+        assert "/mine/bare" in warning and "/mine/x/{name}" in warning, warning
+        assert warning.count("of module") == 2, f"a route of a bundled module is ignored: {warning}"
+
+
+def test_doctor_examines_a_node_with_a_third_party_role():
+    with Cluster() as cluster:
+        build_role(cluster)
+        node = add_node(cluster, "mine", "mine: {size: 1}\n").start()
+        until("the node is healthy", node.is_healthy)
+        done = hivemind("doctor", "-c", node.file, "--format", "json")
+        assert not [one for one in json.loads(done.stdout)["findings"] if one["check"] in ("configuration", "process")], done
+        assert "role 'mine' was not loaded" in done.stdout, done
+        # The remaining configuration is still checked.
+        for old, new, phrase in ((", mine", ", mien", "unknown role 'mien'"), ("bootstrap:", "bootstrop:", "bootstrop")):
+            node.file.write_text(node.text.replace(old, new))
+            done = hivemind("check-config", node.file)
+            assert done.returncode == 2 and phrase in done.stderr, done
+
+
+def test_inspection_runs_no_dns_filter():
+    """Any user can start a process that names a configuration file, and the doctor reads that file as root."""
+    with Cluster() as cluster:
+        marker, library = cluster.dir / "ran", cluster.dir / "modules/spy.so"
+        compile_plugin(library, '#include <fcntl.h>\n__attribute__((constructor)) static void mark(void)'
+                                f'{{ open("{marker}", O_CREAT, 0600); }}\n')
+        node = add_node(cluster, "dns", f"dns:\n  listen: ['127.0.0.1:{free_ports(1)[0]}']\n  zones: [{{name: corp.internal}}]\n"
+                                        f"  filters: [plugin: {{file: {library}}}]\n")
+        for words in ["check-config"], ["doctor", "-c"]:
+            done = hivemind(*words, node.file)
+            assert not marker.exists() and "was not loaded" in done.stdout + done.stderr, done
+        done = hivemind("check-config", "--modules", node.file)
+        assert marker.exists() and done.returncode == 2 and "not a DNS filter" in done.stderr, done
+
+
+if __name__ == "__main__":
+    main()
