@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# federation.sh [--json FILE] [--rounds N] [--build DIR]: how long a VIP is silent when its holder
-# fails, beside keepalived, and how long a name leads to a dead service, beside gdnsd; see federation.py. It takes
-# root, for network namespaces.
-# packages: keepalived gdnsd
+# federation.sh [--json FILE] [--rounds N] [--build DIR]: compares DNS failover between data centers with gdnsd; see
+# federation.py. Requires root, for network namespaces.
+# packages: gdnsd
 set -euo pipefail
 cd "$(dirname "$0")/../../../.."
 exec tests/python.sh modules/dc/tests/bench/federation.py "$@"
