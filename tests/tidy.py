@@ -106,10 +106,6 @@ WITHOUT_LDNS = "dns_processor/server"
 LDNS_INCLUDE = re.compile(r'^\s*#\s*include\s+[<"]ldns/', re.M)
 LDNS_UNSAFE = re.compile(r"\bldns_(wire2pkt|buffer2pkt_wire|pkt_tsig_\w+|resolver_\w+|axfr_\w+)\b")
 
-# Names that say nothing in a backtrace or a profile: find_zone, not find.
-VAGUE = ("add answer ask begin check create done drop fill find fini finish get hear init keep load look put run save set"
-         " start stop take tell").split()
-
 # Numbers that stay in their header though one file alone uses them: they are one table with others.
 ROWS_OF_TABLES = ("HM_ROW_", "HM_DNS_REQUEST_", "HM_FEATURE_")
 
@@ -462,10 +458,10 @@ def long_functions(tree):
 
 
 def vague_names(tree):
-    """Examples are short, and a test is one file."""
+    """A single word says nothing in a backtrace or a profile. Examples and tests are exempt, because they are short."""
     for path in tree.c:
         if not is_test(path) and not is_under(path, "docs/examples"):
-            for match in re.finditer(rf"^static\b[^;={{}}()]*?\b({'|'.join(VAGUE)})\(", tree.code[path], re.M):
+            for match in re.finditer(r"^static\b[^;={}()]*?\b([a-z0-9]+)\((?!\*)", tree.code[path], re.M):
                 yield f"{path}:{line_of(tree.code[path], match.start())}: {match[1]}(): say what, as in find_zone"
 
 
@@ -580,7 +576,7 @@ RULES = [
     ("plugin-words", "the core names no plugin and no foreign product", plugin_words),
     ("readmes", "each module has a README.md with the fixed headings", module_readmes),
     ("functions", f"functions of at most {FUNCTION_LINES_MAX} lines", long_functions),
-    ("names", "functions are not called find, run, check ..", vague_names),
+    ("names", "static functions have a verb and an object", vague_names),
     ("structs", "a struct's name has one definition", structs),
     ("private-state", "a subsystem's struct is private to the subsystem", private_state),
     ("numbers", "numbers stand in the file that applies them", numbers),
