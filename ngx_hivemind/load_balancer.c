@@ -87,17 +87,17 @@ static uint32_t first_of(const struct hm_route *service, enum hm_table_state sta
 static uint32_t pick_site_endpoint(const struct choice *choice, uint32_t first, uint32_t count)
 {
     struct hm_table_endpoint endpoint;
-    uint32_t drawn = count;
+    uint32_t picked = count;
     uint64_t weights = 0;
     for (uint32_t i = 0; i < count; i++) {
         if (hm_route_endpoint(&choice->service, first + i, &endpoint) && endpoint.weight &&
             hm_endpoint_serves(&endpoint, choice->site)) {
             weights += endpoint.weight;
             bool is_picked = hm_random_below(&choice->balance->random, weights) < endpoint.weight;
-            drawn = is_picked ? i : drawn;
+            picked = is_picked ? i : picked;
         }
     }
-    return drawn;
+    return picked;
 }
 
 /* Makes a weighted random pick. Returns the endpoint's index within its state. */
@@ -106,8 +106,8 @@ static inline uint32_t pick_instance(const struct choice *choice, enum hm_table_
     uint32_t first = first_of(&choice->service, state), count = choice->service.counts[state];
     uint32_t weights = choice->service.weights[state];
     if (choice->site) {
-        uint32_t drawn = pick_site_endpoint(choice, first, count);
-        return drawn < count ? drawn : 0;
+        uint32_t picked = pick_site_endpoint(choice, first, count);
+        return picked < count ? picked : 0;
     }
     if (weights == 0) {
         return 0;
@@ -135,25 +135,25 @@ static bool choose_by_draws(struct choice *choice)
     uint32_t count = choice->service.counts[HM_TABLE_PASSING];
     uint32_t first = count, busy = 0; /* the first pick, and its in-flight requests */
     for (int i = 0; i < DRAWS_MAX && count > 0; i++) {
-        struct hm_table_endpoint drawn;
+        struct hm_table_endpoint picked;
         uint32_t number = pick_instance(choice, HM_TABLE_PASSING);
         if (number == first && (count == 1 || busy <= ALONE_MAX)) {
             return true;
         }
-        if (number == first || !hm_route_endpoint(&choice->service, number, &drawn) ||
-            is_out(choice, &drawn)) {
+        if (number == first || !hm_route_endpoint(&choice->service, number, &picked) ||
+            is_out(choice, &picked)) {
             continue;
         }
         if (first < count) {
-            choice->others = !hm_addr_equal(&drawn.addr, &choice->endpoint.addr);
-            if (busy && is_less_busy(choice, &drawn, &choice->endpoint)) {
-                choice->endpoint = drawn;
+            choice->others = !hm_addr_equal(&picked.addr, &choice->endpoint.addr);
+            if (busy && is_less_busy(choice, &picked, &choice->endpoint)) {
+                choice->endpoint = picked;
             }
             return true;
         }
-        choice->endpoint = drawn;
+        choice->endpoint = picked;
         first = number;
-        busy = *busy_at(choice->balance, &drawn.addr);
+        busy = *busy_at(choice->balance, &picked.addr);
     }
     return first < count;
 }

@@ -110,9 +110,9 @@ bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
 
 /* ---- observer responses ---- */
 
-static size_t count_voices(const struct hm_failure_decision_inquiry *inquiry, uint8_t says)
+static size_t count_voices(const struct hm_failure_decision_inquiry *inquiry, uint8_t response)
 {
-    return HM_SUM(inquiry->voices, inquiry->voice_count, one, one->says == says);
+    return HM_SUM(inquiry->voices, inquiry->voice_count, one, one->response == response);
 }
 
 static struct hm_failure_decision_voice *voice_of(const struct hm_failure_decision_inquiry *inquiry,
@@ -128,7 +128,7 @@ static bool is_one_family(const struct hm_failure_decision_inquiry *inquiry, boo
     const struct hm_id *first = NULL;
     bool is_any = false;
     HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
-        if (voice->says != GONE && !(or_may && voice->says <= LOOKING)) {
+        if (voice->response != GONE && !(or_may && voice->response <= LOOKING)) {
             continue;
         }
         bool is_known = !hm_id_is_none(&voice->family);
@@ -160,7 +160,7 @@ static struct hm_failure_decision_voice *make_room(struct hm_failure_decision_in
             hm_resize(inquiry->voices, (size_t)inquiry->voice_count + 1, sizeof *inquiry->voices);
         return &inquiry->voices[inquiry->voice_count++];
     }
-    return HM_FIND(inquiry->voices, inquiry->voice_count, voice, voice->says == SILENT);
+    return HM_FIND(inquiry->voices, inquiry->voice_count, voice, voice->response == SILENT);
 }
 
 static void query_observer(struct hm_failure_decision *decision, hm_ms now,
@@ -174,7 +174,7 @@ static void query_observer(struct hm_failure_decision *decision, hm_ms now,
     struct hm_failure_decision_voice *voice = make_room(inquiry);
     if (voice) {
         *voice = (struct hm_failure_decision_voice){
-            .peer = *peer, .says = spoke ? LOOKING : QUERIED, .at = now};
+            .peer = *peer, .response = spoke ? LOOKING : QUERIED, .at = now};
         const struct hm_failure_decision_config *config = &decision->config;
         voice->has_family =
             config->family && config->family(config->context, &peer->id, &voice->family);
@@ -220,8 +220,8 @@ static size_t count_witnesses(const struct hm_failure_decision_inquiry *inquiry,
                               struct search *search)
 {
     return HM_SUM(inquiry->voices, inquiry->voice_count, voice,
-                  voice->says == QUERIED ? may_answer(search, &voice->peer.id)
-                                         : voice->says != SILENT);
+                  voice->response == QUERIED ? may_answer(search, &voice->peer.id)
+                                             : voice->response != SILENT);
 }
 
 static void query_observers(struct hm_failure_decision *decision, hm_ms now,
@@ -299,12 +299,12 @@ static bool is_gone(struct hm_failure_decision *decision,
     HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
         struct hm_peer known;
         requested += decision->config.member(decision->config.context, &voice->peer.id, &known);
-        if (voice->says == SILENT || !counts_as_observer(decision, &voice->peer.id) ||
-            (voice->says == QUERIED && is_doubted(decision, &voice->peer.id))) {
+        if (voice->response == SILENT || !counts_as_observer(decision, &voice->peer.id) ||
+            (voice->response == QUERIED && is_doubted(decision, &voice->peer.id))) {
             continue;
         }
         d++;
-        gone += voice->says == GONE;
+        gone += voice->response == GONE;
     }
     /* Where many were asked and few answer, those few must still be more than two. */
     size_t least = requested < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
@@ -360,7 +360,7 @@ static void handle_suspect(struct hm_failure_decision *decision, hm_ms now,
     }
     inquiry->doubted = true;
     if (voice) {
-        voice->says = voice->says == GONE ? GONE : LOOKING;
+        voice->response = voice->response == GONE ? GONE : LOOKING;
         voice->at = now; /* the observer itself is alive */
     }
     if (!suspect->suspected || inquiry->relayed >= RELAYED_MAX) {
@@ -369,7 +369,7 @@ static void handle_suspect(struct hm_failure_decision *decision, hm_ms now,
     inquiry->relayed++;
     for (uint8_t i = 0; i < inquiry->voice_count; i++) {
         if (!hm_id_equal(&inquiry->voices[i].peer.id, &suspect->by) &&
-            inquiry->voices[i].says != GONE) {
+            inquiry->voices[i].response != GONE) {
             send_suspect(decision, &inquiry->voices[i].peer, inquiry, &suspect->by, true);
         }
     }
@@ -391,7 +391,7 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
     if (!voice) {
         return;
     }
-    voice->says = report->gone ? GONE : ALIVE;
+    voice->response = report->gone ? GONE : ALIVE;
     voice->at = now;
     if (report->gone && report->incarnation > inquiry->incarnation) {
         inquiry->incarnation = report->incarnation;
@@ -449,7 +449,7 @@ static void requery_observer(struct hm_failure_decision *decision, hm_ms now,
                              struct hm_failure_decision_voice *voice)
 {
     struct hm_id none = {{0}};
-    voice->says = QUERIED;
+    voice->response = QUERIED;
     voice->at = now;
     send_suspect(decision, &voice->peer, inquiry, &none, false);
 }
@@ -466,18 +466,18 @@ static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_
     struct hm_id none = {{0}};
     for (uint8_t i = 0; i < count; i++) {
         struct hm_failure_decision_voice *voice = &decision->inquiries[at].voices[i];
-        if (disputed && voice->says == ALIVE && now >= voice->at + VOICE_MS) {
+        if (disputed && voice->response == ALIVE && now >= voice->at + VOICE_MS) {
             requery_observer(decision, now, &decision->inquiries[at], voice);
             continue;
         }
-        hm_ms limit = voice->says == GONE ? VOICE_MS : ANSWER_MS;
-        bool silent = voice->says != ALIVE && now >= voice->at + limit;
-        bool wordless = doubted && voice->says == QUERIED && now >= voice->at + CONFIRM_MS;
-        bool satisfied = found && voice->says == LOOKING;
-        if (voice->says == SILENT || satisfied || (!silent && !wordless)) {
+        hm_ms limit = voice->response == GONE ? VOICE_MS : ANSWER_MS;
+        bool silent = voice->response != ALIVE && now >= voice->at + limit;
+        bool wordless = doubted && voice->response == QUERIED && now >= voice->at + CONFIRM_MS;
+        bool satisfied = found && voice->response == LOOKING;
+        if (voice->response == SILENT || satisfied || (!silent && !wordless)) {
             continue;
         }
-        voice->says = silent ? SILENT : QUERIED;
+        voice->response = silent ? SILENT : QUERIED;
         struct hm_id id = voice->peer.id;
         if (!find_inquiry(decision, &id)) {
             open_inquiry(decision, now, &id, 0, &none); /* may reallocate `inquiries` */
@@ -543,17 +543,17 @@ static bool is_between_watermarks(const struct hm_failure_decision_inquiry *inqu
  * suspicion justifies waiting. A full batch does not wait, because the rings need repair. */
 static bool awaits_more(const struct hm_failure_decision *decision)
 {
-    uint32_t untold = 0;
+    uint32_t unreported = 0;
     bool more = false;
     bool maybe_more = false;
-    for (size_t i = 0; i < decision->count && untold < decision->config.gone_max; i++) {
+    for (size_t i = 0; i < decision->count && unreported < decision->config.gone_max; i++) {
         const struct hm_failure_decision_inquiry *inquiry = &decision->inquiries[i];
-        untold += inquiry->decided && !inquiry->reported_until;
+        unreported += inquiry->decided && !inquiry->reported_until;
         more = more || is_between_watermarks(inquiry);
         maybe_more = maybe_more || is_new_doubt(inquiry);
     }
-    more = more || (maybe_more && untold >= LOW_WATERMARK);
-    return more && untold < decision->config.gone_max;
+    more = more || (maybe_more && unreported >= LOW_WATERMARK);
+    return more && unreported < decision->config.gone_max;
 }
 
 /* Returns true if an undecided inquiry has conflicting reports. Such inquiries take longer. */
@@ -575,8 +575,8 @@ static bool may_be_isolated(const struct hm_failure_decision *decision)
         has_undecided = has_undecided || !inquiry->decided;
         HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
             bool is_own = hm_id_equal(&voice->peer.id, &decision->config.self);
-            bool has_responded = voice->says != QUERIED && voice->says != SILENT;
-            if (voice->says == ALIVE || (has_responded && !is_own)) {
+            bool has_responded = voice->response != QUERIED && voice->response != SILENT;
+            if (voice->response == ALIVE || (has_responded && !is_own)) {
                 return false;
             }
         }

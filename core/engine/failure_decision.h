@@ -40,8 +40,8 @@ struct hm_failure_decision_voice {
     struct hm_peer peer;
     struct hm_id family;
     bool has_family;
-    uint8_t says; /* ASKED, LOOKING, ALIVE, GONE or SILENT */
-    hm_ms at;     /* time of the last response or request */
+    uint8_t response; /* ASKED, LOOKING, ALIVE, GONE or SILENT */
+    hm_ms at;         /* time of the last response or request */
 };
 
 /* An investigation into whether one member has failed. */

@@ -51,19 +51,19 @@ const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struc
     } else if (!hm_message_is_plain(&message)) {
         problem = "the configuration contains control characters";
     } else {
-        struct hm_host_config *said = &message.host_config;
-        for (uint32_t i = 0; i < said->services_count && !problem; i++) {
-            problem = problem_of_service(&said->services[i]);
+        struct hm_host_config *announced = &message.host_config;
+        for (uint32_t i = 0; i < announced->services_count && !problem; i++) {
+            problem = problem_of_service(&announced->services[i]);
         }
-        for (uint32_t i = 0; i < said->addresses_count && !problem; i++) {
-            problem = hm_addr_reach(&said->addresses[i].addr) >= hm_addr_reach(from)
+        for (uint32_t i = 0; i < announced->addresses_count && !problem; i++) {
+            problem = hm_addr_reach(&announced->addresses[i].addr) >= hm_addr_reach(from)
                           ? NULL
                           : "one of the addresses is not reachable from other machines";
         }
-        if (said->addresses_count == 0) {
+        if (announced->addresses_count == 0) {
             own.addr.port = 0;
-            said->addresses = &own;
-            said->addresses_count = 1;
+            announced->addresses = &own;
+            announced->addresses_count = 1;
         }
         hm_message_encode(config, &message);
     }

@@ -60,18 +60,18 @@ void raft_snapshot_forget(struct hm_raft *raft)
 
 void raft_snapshot_lend(struct hm_raft *raft, const struct hm_effect *effect)
 {
-    struct hm_effect telling = *effect;
-    telling.message = raft->snapshot->blob;
+    struct hm_effect lending = *effect;
+    lending.message = raft->snapshot->blob;
     if (raft->lent && raft->lent != raft->snapshot) {
         /* Only one snapshot can be referenced without copying, so copy the second. */
-        hm_outbox_push(&raft->outbox, &telling, NULL);
+        hm_outbox_push(&raft->outbox, &lending, NULL);
         return;
     }
     if (!raft->lent) {
         raft->lent = raft->snapshot;
         raft->lent->refs++;
     }
-    hm_outbox_lend(&raft->outbox, &telling);
+    hm_outbox_lend(&raft->outbox, &lending);
 }
 
 void raft_snapshot_release_lent(struct hm_raft *raft)

@@ -60,7 +60,7 @@ static const struct hm_reconcile_bucket *compute_buckets(const struct hm_reconci
     return reconcile->hosts.parts(reconcile->hosts.context);
 }
 
-static enum hm_status store_config(struct hm_reconcile *reconcile, hm_ms now,
+static enum hm_status apply_config(struct hm_reconcile *reconcile, hm_ms now,
                                    const struct hm_host_state *state)
 {
     enum hm_status status = reconcile->hosts.deliver(reconcile->hosts.context, state);
@@ -120,7 +120,7 @@ enum hm_status hm_reconcile_offer(struct hm_reconcile *reconcile, hm_ms now,
     if (state->config.size > CONFIG_BYTES_MAX) {
         return HM_TOO_LARGE;
     }
-    enum hm_status status = store_config(reconcile, now, state);
+    enum hm_status status = apply_config(reconcile, now, state);
     return status == HM_NOT_FOUND ? hold_config(reconcile, now, state) : status;
 }
 
@@ -129,7 +129,7 @@ void hm_reconcile_admit(struct hm_reconcile *reconcile, hm_ms now, const struct 
     for (size_t i = reconcile->held_count; i-- > 0;) {
         struct hm_reconcile_held *held = &reconcile->held[i];
         if ((!id || hm_id_equal(&held->state.host, id)) &&
-            (now >= held->until || store_config(reconcile, now, &held->state) != HM_NOT_FOUND)) {
+            (now >= held->until || apply_config(reconcile, now, &held->state) != HM_NOT_FOUND)) {
             drop_held(reconcile, held);
         }
     }

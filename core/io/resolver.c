@@ -35,8 +35,8 @@ struct hm_resolver {
     struct hm_resolver_events events;
 };
 
-static void store_addresses(struct hm_resolver *resolver, const struct lookup *lookup,
-                            const struct hm_addr *addr)
+static void record_addresses(struct hm_resolver *resolver, const struct lookup *lookup,
+                             const struct hm_addr *addr)
 {
     if (resolver->addr_count < HM_RESOLVER_ADDRS_MAX &&
         !HM_FIND(resolver->addrs, resolver->addr_count, one, hm_addr_equal(one, addr))) {
@@ -80,7 +80,7 @@ static void on_resolved(uv_getaddrinfo_t *request, int status, struct addrinfo *
         is_found = true;
         addr.port = lookup->port;
         if (addr.family != 0) {
-            store_addresses(resolver, lookup, &addr);
+            record_addresses(resolver, lookup, &addr);
         }
     }
     uv_freeaddrinfo(found);
@@ -149,7 +149,7 @@ void hm_resolver_start(struct hm_resolver *resolver)
                            !hm_addr_is_loopback(self);
             struct hm_addr addr = is_self ? *self : lookup->literal;
             addr.port = lookup->literal.port;
-            store_addresses(resolver, lookup, &addr);
+            record_addresses(resolver, lookup, &addr);
             resolver->found++;
         } else if (lookup->host[0] != 0) {
             lookup->request.data = lookup;

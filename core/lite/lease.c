@@ -200,7 +200,7 @@ bool lite_lease_tick(struct lite_lease *lease, hm_ms now, struct hm_buf *payload
 
 /* ---- receiving ---- */
 
-static void store_keepers(struct lite_lease *lease, const struct hm_keepalive_reply *kept)
+static void record_keepers(struct lite_lease *lease, const struct hm_keepalive_reply *kept)
 {
     struct lite_target keepers[LITE_KEEPERS_MAX];
     size_t count = 0;
@@ -308,7 +308,7 @@ static enum lite_news handle_reply(struct lite_lease *lease, hm_ms now,
     lease->waiting = false;
     lease->tries = 0;
     mark_target(lease, now, false);
-    store_keepers(lease, kept);
+    record_keepers(lease, kept);
     switch (kept->status) {
     case HM_OK:
         lease->hops = 0;

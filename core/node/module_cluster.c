@@ -198,15 +198,15 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
 }
 
 bool hm_module_committed_host(const struct hm_module_ctx *ctx, struct hm_bytes key,
-                              hm_module_host_visitor *see, void *context)
+                              hm_module_host_visitor *visit, void *context)
 {
-    return hm_module_hosts_visit_committed(ctx->node->view, key, see, context);
+    return hm_module_hosts_visit_committed(ctx->node->view, key, visit, context);
 }
 
-void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *see,
+void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_visitor *visit,
                                void *context)
 {
-    hm_module_hosts_visit_all_committed(ctx->node->view, see, context);
+    hm_module_hosts_visit_all_committed(ctx->node->view, visit, context);
 }
 
 const struct hm_records *hm_module_records(const struct hm_module_ctx *ctx)

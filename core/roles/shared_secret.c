@@ -80,12 +80,12 @@ static void write_fingerprint(struct hm_shared_secret *secret, struct hm_module_
                               const struct hm_module_record *record)
 {
     uint8_t print[BYTES];
-    randombytes_buf(secret->drawn, BYTES);
+    randombytes_buf(secret->generated, BYTES);
     secret->has_generated = secret->exposed > 0;
     if (!secret->has_generated && secret->count == 0) {
-        keep_secrets(secret, ctx, secret->drawn, BYTES);
+        keep_secrets(secret, ctx, secret->generated, BYTES);
     }
-    secret->kind->fingerprint(secret->has_generated ? secret->drawn : secret->bytes[0], print);
+    secret->kind->fingerprint(secret->has_generated ? secret->generated : secret->bytes[0], print);
     struct hm_module_change change = {hm_name_of(secret->kind->scope),
                                       hm_bytes_of_text(HM_SHARED_SECRET_RECORD), true,
                                       (struct hm_bytes){print, sizeof print}};
@@ -130,8 +130,8 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
      * lost, or the revoked node deleted the fingerprint. */
     secret->wanted |= (record || secret->count) && exposure && exposure->index != secret->exposed;
     secret->exposed = exposure ? exposure->index : 0;
-    if (secret->has_generated && is_committed(secret, secret->drawn, record)) {
-        keep_secrets(secret, ctx, secret->drawn, BYTES);
+    if (secret->has_generated && is_committed(secret, secret->generated, record)) {
+        keep_secrets(secret, ctx, secret->generated, BYTES);
     }
     bool has = has_committed(secret, record), lacks = record && !has;
     secret->is_ready = has && !hm_shared_secret_is_exposed(secret, record);

@@ -45,7 +45,7 @@ struct hm_shared_secret {
     size_t count;
     /* The candidate to replace an exposed secret. It is persisted only once committed. If the
      * node stops earlier, nothing has been encrypted with it, and a new candidate is generated. */
-    uint8_t drawn[HM_SHARED_SECRET_BYTES];
+    uint8_t generated[HM_SHARED_SECRET_BYTES];
     bool has_generated;
     uint64_t exposed; /* index of the record of the last exposure; 0: there was none */
     hm_ms spread_at;  /* time by which all running nodes should have fetched a new secret */

@@ -155,9 +155,9 @@ static json_t *status_fields_json(const void *row, const void *)
 {
     const struct hm_status_reply *reply = row;
     json_t *json = json_object();
-    HM_EACH(reply->details, reply->details_count, fact) {
-        json_object_setn_new(json, (const char *)fact->key.data, fact->key.size,
-                             hm_json_text(fact->value));
+    HM_EACH(reply->details, reply->details_count, status_field) {
+        json_object_setn_new(json, (const char *)status_field->key.data, status_field->key.size,
+                             hm_json_text(status_field->value));
     }
     return json;
 }

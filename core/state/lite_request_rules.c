@@ -15,11 +15,11 @@ static bool same_lite(const struct hm_lite *a, const struct hm_lite *b)
  * configs with the same version would never converge. The conflict can occur when a lite client
  * moves to a keeper that lacks the first config. The keeper's request is then rejected, and the
  * keeper asks the lite client for a new version. */
-static bool is_old(const struct hm_host_state *committed, const struct hm_host_state *said)
+static bool is_old(const struct hm_host_state *committed, const struct hm_host_state *announced)
 {
-    return hm_version_is_newer(&committed->version, &said->version) ||
-           (!hm_version_is_newer(&said->version, &committed->version) &&
-            !hm_bytes_equal(committed->config, said->config));
+    return hm_version_is_newer(&committed->version, &announced->version) ||
+           (!hm_version_is_newer(&announced->version, &committed->version) &&
+            !hm_bytes_equal(committed->config, announced->config));
 }
 
 void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bool expired,

@@ -18,6 +18,6 @@ struct hm_check_run {
 };
 
 struct hm_check_end {
-    int status;     /* as returned by waitpid(2) */
-    char said[512]; /* the beginning of the output */
+    int status;            /* as returned by waitpid(2) */
+    char output_text[512]; /* the beginning of the output */
 };

@@ -15,7 +15,7 @@ static struct hm_dns_forward *forward_of(const struct hm_dns_build *build,
                                          const struct hm_dns_name *name)
 {
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
-    return zone ? build->founded[hm_dns_zone_index(zone)].forward : NULL;
+    return zone ? build->created[hm_dns_zone_index(zone)].forward : NULL;
 }
 
 /* Returns true for a name at or below _tcp.ZONE or _udp.ZONE. */
@@ -51,10 +51,10 @@ const struct hm_dns_shown_tags *hm_dns_build_shown(const struct hm_dns_build *bu
 {
     static const struct hm_dns_shown_tags all;
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
-    struct hm_dns_zone_binding founded =
-        zone ? build->founded[hm_dns_zone_index(zone)] : (struct hm_dns_zone_binding){0};
-    return founded.forward   ? &founded.forward->config.shown
-           : founded.reverse ? &build->forward[founded.reverse->owner].config.shown
+    struct hm_dns_zone_binding created =
+        zone ? build->created[hm_dns_zone_index(zone)] : (struct hm_dns_zone_binding){0};
+    return created.forward   ? &created.forward->config.shown
+           : created.reverse ? &build->forward[created.reverse->owner].config.shown
                              : &all;
 }
 
@@ -354,8 +354,8 @@ static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
 static const struct hm_dns_forward *owner_of(const struct hm_dns_build *build,
                                              const struct hm_dns_zone *zone)
 {
-    const struct hm_dns_zone_binding *founded = &build->founded[hm_dns_zone_index(zone)];
-    return founded->forward ? founded->forward : &build->forward[founded->reverse->owner];
+    const struct hm_dns_zone_binding *created = &build->created[hm_dns_zone_index(zone)];
+    return created->forward ? created->forward : &build->forward[created->reverse->owner];
 }
 
 /* Finds the static records that the parent of `zone` has at `name`, which is at or below the
@@ -364,7 +364,7 @@ static bool collect_parent_records(struct hm_dns_build *build, const struct hm_d
                                    const struct hm_dns_name *name, struct hm_arena *arena,
                                    struct hm_dns_static *own)
 {
-    const struct hm_dns_zone *above = build->founded[hm_dns_zone_index(zone)].above;
+    const struct hm_dns_zone *above = build->created[hm_dns_zone_index(zone)].above;
     *own = (struct hm_dns_static){0};
     return above && owner_of(build, above)->config.sources != HM_DNS_SOURCES_CLUSTER &&
            collect_static(build, hm_dns_zone_name(above), name, arena, own);
@@ -378,7 +378,7 @@ static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zo
     const struct hm_dns_zone_config *config = &owner_of(build, zone)->config;
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_static own;
-    if (config->key.size && build->founded[hm_dns_zone_index(zone)].above) {
+    if (config->key.size && build->created[hm_dns_zone_index(zone)].above) {
         struct hm_dnssec_key key;
         uint8_t ds[HM_DNSSEC_DS_BYTES];
         hm_dnssec_key_show(config->key.data[HM_DNSSEC_PUBLIC_AT - 1],
@@ -440,7 +440,7 @@ static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *z
 static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
                         const struct hm_dns_name *name)
 {
-    struct hm_dns_zone *above = build->founded[hm_dns_zone_index(zone)].above;
+    struct hm_dns_zone *above = build->created[hm_dns_zone_index(zone)].above;
     if (above && (build->deliver || owner_of(build, above)->config.signer)) {
         struct hm_dns_set sets[SETS_MAX] = {{0}};
         size_t count = gather_cut(build, zone, name, sets);
@@ -647,7 +647,7 @@ static const struct hm_dns_reverse *reverse_of(const struct hm_dns_build *build,
                                                const struct hm_dns_name *name)
 {
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
-    return zone ? build->founded[hm_dns_zone_index(zone)].reverse : NULL;
+    return zone ? build->created[hm_dns_zone_index(zone)].reverse : NULL;
 }
 
 enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,

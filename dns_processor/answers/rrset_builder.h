@@ -66,7 +66,7 @@ struct hm_dns_build {
     size_t cluster_count;
     struct hm_dns_reverse *reverse;
     size_t reverse_count;
-    struct hm_dns_zone_binding *founded; /* indexed by hm_dns_zone_index */
+    struct hm_dns_zone_binding *created; /* indexed by hm_dns_zone_index */
     uint32_t serial;
     bool serial_known;
     size_t composed; /* total number of names built; measures work */

@@ -242,7 +242,7 @@ struct candidacy {
     const struct hm_dns_name *name;
     struct hm_dns_zone **zone;
     bool elsewhere;
-    struct hm_dns_zone_binding founded;
+    struct hm_dns_zone_binding created;
 };
 
 static int compare_foundings(const void *left, const void *right)
@@ -272,7 +272,7 @@ static void create_zones(struct hm_dns_build *build)
 {
     size_t count = build->forward_count + build->reverse_count;
     HM_AUTO_FREE struct candidacy *foundings = hm_alloc(count, sizeof *foundings);
-    build->founded = hm_alloc(count, sizeof *build->founded);
+    build->created = hm_alloc(count, sizeof *build->created);
     for (size_t i = 0; i < build->forward_count; i++) {
         struct hm_dns_forward *forward = &build->forward[i];
         foundings[i] = (struct candidacy){
@@ -294,8 +294,8 @@ static void create_zones(struct hm_dns_build *build)
             HM_ASSERT(status == HM_OK);
         }
         if (*foundings[i].zone) {
-            foundings[i].founded.above = above && !hm_dns_zone_is_delegated(above) ? above : NULL;
-            build->founded[hm_dns_zone_index(*foundings[i].zone)] = foundings[i].founded;
+            foundings[i].created.above = above && !hm_dns_zone_is_delegated(above) ? above : NULL;
+            build->created[hm_dns_zone_index(*foundings[i].zone)] = foundings[i].created;
         }
     }
 }
@@ -403,7 +403,7 @@ void hm_dns_build_free(struct hm_dns_build *build)
     hm_free(build->forward);
     hm_free(build->cluster);
     hm_free(build->reverse);
-    hm_free(build->founded);
+    hm_free(build->created);
     hm_dns_targets_fini(&build->targets);
     hm_dns_pairs_fini(&build->holders);
     hm_dns_pairs_fini(&build->labels);

@@ -56,7 +56,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
 {
     const struct hm_conf_node *line = hm_conf_get(doctor->settings.root, "name");
     char name[HM_NAME_MAX + 8];
-    HM_LOCAL(hm_buf, aside);
+    HM_LOCAL(hm_buf, quarantine);
     snprintf(name, sizeof name, "%.50s-2", doctor->place.name.text);
     if (is_copy) {
         hm_doctor_fix(doctor, "# Run this only if this machine is the clone. If it is the "
@@ -69,8 +69,8 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
     } else {
         hm_doctor_fix(doctor, "echo 'name: %s' >> %s", name, doctor->file);
     }
-    append_quarantine_command(doctor, name, is_copy, &aside);
-    hm_doctor_fix_restart_with(doctor, hm_buf_text(&aside));
+    append_quarantine_command(doctor, name, is_copy, &quarantine);
+    hm_doctor_fix_restart_with(doctor, hm_buf_text(&quarantine));
 }
 
 /* Reports that the node gets no response, with the result of a test connection to each peer. */
@@ -202,10 +202,10 @@ void hm_check_joined(struct hm_doctor *doctor)
     }
     hm_doctor_problem(doctor, "%s", doctor->verdict);
     if (is_other) {
-        char aside[4 * PATH_MAX];
-        snprintf(aside, sizeof aside, HM_QUARANTINE, doctor->data_word, doctor->data_word,
+        char quarantine[4 * PATH_MAX];
+        snprintf(quarantine, sizeof quarantine, HM_QUARANTINE, doctor->data_word, doctor->data_word,
                  doctor->data_word);
-        hm_doctor_fix_restart_with(doctor, aside);
+        hm_doctor_fix_restart_with(doctor, quarantine);
     } else if (!is_copy || !hm_doctor_fix_copy(doctor, false)) {
         fix_name(doctor, is_copy);
     }

@@ -112,9 +112,9 @@ static void on_output(void *user, int)
 /* Receives the result from hivemind-checks, or reports a failure if that unit has stopped. */
 static int receive_end(struct hm_command_run *run)
 {
-    struct hm_check_end end = {.status = -1, .said = "hivemind-checks.service has stopped"};
+    struct hm_check_end end = {.status = -1, .output_text = "hivemind-checks.service has stopped"};
     (void)recv(run->process, &end, sizeof end, MSG_DONTWAIT);
-    keep_line(run, end.said, strnlen(end.said, sizeof end.said));
+    keep_line(run, end.output_text, strnlen(end.output_text, sizeof end.output_text));
     return end.status;
 }
 

@@ -41,11 +41,11 @@ static void end_probe(struct hm_probe *probe, bool passed, const char *why)
 {
     hm_probe_done *done = probe->done;
     void *user = probe->user;
-    char said[WHY_BYTES];
-    snprintf(said, sizeof said, "%s", why); /* copied, because it may lie in memory that is freed
-                                               with the probe */
+    char reason_copy[WHY_BYTES];
+    snprintf(reason_copy, sizeof reason_copy, "%s", why); /* copied, because it may lie in memory
+                                               that is freed with the probe */
     hm_probe_cancel(probe);
-    done(user, passed, said);
+    done(user, passed, reason_copy);
 }
 
 static void end_by_status(struct hm_probe *probe)

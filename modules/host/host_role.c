@@ -365,7 +365,7 @@ static void report_renamed_tags(const struct hm_host *host)
 static void report_status(struct hm_module_ctx *ctx)
 {
     static const struct {
-        const char *fact;
+        const char *status_field;
         bool (*chosen)(const struct hm_host_service *);
     } lists[] = {
         {"draining services", is_draining},
@@ -382,7 +382,7 @@ static void report_status(struct hm_module_ctx *ctx)
         HM_LOCAL(hm_buf, names);
         list_services(host, lists[i].chosen, &names);
         if (names.size) {
-            hm_module_status_field(ctx, lists[i].fact, "%s", hm_buf_text(&names));
+            hm_module_status_field(ctx, lists[i].status_field, "%s", hm_buf_text(&names));
         }
     }
 

@@ -66,8 +66,8 @@ static void collect_output(pid_t pid, int output, int connection)
         bool ended = wait[ENDED].revents; /* all its output is then in the pipe */
         char piece[4096];
         ssize_t got = read(output, piece, sizeof piece);
-        size_t kept = hm_min((size_t)(got > 0 ? got : 0), sizeof end.said - 1 - size);
-        memcpy(end.said + size, piece, kept);
+        size_t kept = hm_min((size_t)(got > 0 ? got : 0), sizeof end.output_text - 1 - size);
+        memcpy(end.output_text + size, piece, kept);
         size += kept;
         wait[OUTPUT].fd = got == 0 ? -1 : output;
         if (ended) {
@@ -91,7 +91,7 @@ static void serve_command(const struct hm_settings *settings, int connection)
     }
     const char *command = find_command(settings, &request);
     if (!command || !is_of_services(settings, &request.addr)) {
-        snprintf(refused.said, sizeof refused.said, "%s",
+        snprintf(refused.output_text, sizeof refused.output_text, "%s",
                  "the check is not in the configuration file: reload the node");
         (void)send(connection, &refused, sizeof refused, MSG_NOSIGNAL);
         return;

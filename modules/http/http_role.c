@@ -218,12 +218,12 @@ static void query_node(struct hm_module_ctx *ctx, void *argument)
                                                  .timeout_ms = request->timeout_ms};
         uint64_t number = 0;
         unsigned most = HM_MODULE_REQUESTS_MAX / 8 * (8 - request->spared_eighths);
-        HM_LOCAL(hm_buf, said);
+        HM_LOCAL(hm_buf, reply_text);
         enum hm_status status = HM_FULL;
         if (http->unanswered >= most) {
-            hm_buf_append_text(&said, "too many concurrent requests; try again");
+            hm_buf_append_text(&reply_text, "too many concurrent requests; try again");
         } else if (request->run) {
-            status = request->run(ctx, request->user, &said, &number);
+            status = request->run(ctx, request->user, &reply_text, &number);
         } else {
             status = hm_module_request(ctx, &parameters, &number);
         }
@@ -232,9 +232,9 @@ static void query_node(struct hm_module_ctx *ctx, void *argument)
             HM_APPEND(http->requested, http->queried_count) =
                 (struct requested){number, request->deliver, request->user, {request->request, 0}};
         } else {
-            struct hm_reply reply = {.status = status, .reason = hm_buf_view(&said)};
+            struct hm_reply reply = {.status = status, .reason = hm_buf_view(&reply_text)};
             if (status == HM_OK) {
-                reply = (struct hm_reply){.body = hm_buf_view(&said)};
+                reply = (struct hm_reply){.body = hm_buf_view(&reply_text)};
             }
             request->deliver(request->user, &reply);
         }

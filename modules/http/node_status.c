@@ -52,8 +52,9 @@ static void get_readyz(struct hm_http_call *call, const struct hm_message *reply
     }
     bool verbose = hm_conf_flag(call->values, "verbose") && call->grant->right >= HM_HTTP_READ;
     for (uint32_t i = 0; verbose && i < status->details_count; i++) {
-        const struct hm_pair *fact = &status->details[i];
-        hm_buf_printf(&text, "%.*s: %.*s\n", HM_TEXT(fact->key), HM_TEXT(fact->value));
+        const struct hm_pair *status_field = &status->details[i];
+        hm_buf_printf(&text, "%.*s: %.*s\n", HM_TEXT(status_field->key),
+                      HM_TEXT(status_field->value));
     }
     hm_http_respond_bytes(call, ready ? 200 : 503, "text/plain", &text);
 }

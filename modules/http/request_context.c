@@ -125,7 +125,7 @@ void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t nu
 
 void hm_http_run(struct hm_http_call *call,
                  enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
-                                       struct hm_buf *said, uint64_t *write))
+                                       struct hm_buf *reply_text, uint64_t *write))
 {
     struct hm_http_node_request request = build_request(call);
     request.run = run;
@@ -589,8 +589,8 @@ static void go_on(struct hm_http_call *call)
 {
     struct hm_message reply;
     struct hm_http_api *api = call->api;
-    struct hm_buf said = call->body; /* do not hold it while the next query is pending */
-    struct hm_bytes body = hm_buf_view(&said);
+    struct hm_buf reply_text = call->body; /* do not hold it while the next query is pending */
+    struct hm_bytes body = hm_buf_view(&reply_text);
     call->body = (struct hm_buf){0};
     call->requested = false;
     if (call->status != HM_OK || call->wants_data || body.size == 0) {
@@ -606,7 +606,7 @@ static void go_on(struct hm_http_call *call)
     if (may_still_read(call)) {
         run_handler(call, &reply);
     }
-    drop_body(api, &said);
+    drop_body(api, &reply_text);
 }
 
 void hm_http_api_serve(void *context, struct hm_http_request *request)

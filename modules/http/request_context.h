@@ -28,8 +28,8 @@ struct hm_http_node_request {
     /* If set, runs on the node's thread instead of a query to a role. If it sets `write` to a
      * write id (hm_module_write), that write's result is the reply. Otherwise the reply is the
      * returned status and `said`. */
-    enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call, struct hm_buf *said,
-                          uint64_t *write);
+    enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
+                          struct hm_buf *reply_text, uint64_t *write);
     struct hm_name role; /* empty: the node */
     uint32_t number;
     uint32_t timeout_ms;
@@ -118,7 +118,7 @@ void hm_http_query_role(struct hm_http_call *call, const char *role, uint32_t nu
  * `answer`. */
 void hm_http_run(struct hm_http_call *call,
                  enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
-                                       struct hm_buf *said, uint64_t *write));
+                                       struct hm_buf *reply_text, uint64_t *write));
 
 /* Sends a query that belongs to no HTTP request. `take` is called on the node's thread. An empty
  * `role` addresses the node itself. */

@@ -192,23 +192,23 @@ static const char move_directory_script[] = {
 
 int hm_setup_quarantine(const char *directory)
 {
-    char aside[64];
-    const char *const move[] = {"sh",  "-c", move_directory_script, "move_directory", directory,
-                                aside, NULL};
+    char quarantine[64];
+    const char *const move[] = {
+        "sh", "-c", move_directory_script, "move_directory", directory, quarantine, NULL};
     if (access(directory, F_OK) != 0) {
         return EXIT_OK;
     }
-    snprintf(aside, sizeof aside, "%s.old", directory);
-    for (unsigned number = 1; access(aside, F_OK) == 0 && number < ASIDES_MAX; number++) {
-        snprintf(aside, sizeof aside, "%s.old%u", directory, number);
+    snprintf(quarantine, sizeof quarantine, "%s.old", directory);
+    for (unsigned number = 1; access(quarantine, F_OK) == 0 && number < ASIDES_MAX; number++) {
+        snprintf(quarantine, sizeof quarantine, "%s.old%u", directory, number);
     }
     if (!hm_program_succeeds(move, MOVE_MS)) {
         hm_complain(
             "cannot move the contents of %s to %s. Move them manually, then run this command again",
-            directory, aside);
+            directory, quarantine);
         return EXIT_FAILED;
     }
-    printf("  moved %s to %s\n", directory, aside);
+    printf("  moved %s to %s\n", directory, quarantine);
     return EXIT_OK;
 }
 

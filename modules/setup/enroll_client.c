@@ -33,13 +33,13 @@
 /* The state of the request to one address. */
 struct peer {
     struct hm_addr addr;
-    int fd;              /* connected socket, so that only this address can answer; -1: none */
-    int why;             /* errno of the last failure; 0: none */
-    hm_ms request_at;    /* time of the next request */
-    hm_ms wait_ms;       /* interval until the request after that */
-    bool accepts_tcp;    /* accepts TCP connections; determined at the end for the error */
-    char reason[512];    /* reason from the last non-final response; empty: none */
-    enum hm_status said; /* status of that answer */
+    int fd;           /* connected socket, so that only this address can answer; -1: none */
+    int why;          /* errno of the last failure; 0: none */
+    hm_ms request_at; /* time of the next request */
+    hm_ms wait_ms;    /* interval until the request after that */
+    bool accepts_tcp; /* accepts TCP connections; determined at the end for the error */
+    char reason[512]; /* reason from the last non-final response; empty: none */
+    enum hm_status reply_status;            /* status of that answer */
     struct hm_enroll_challenge challenge;   /* from the last signed answer that had one */
     uint8_t secret[HM_ENROLL_SECRET_BYTES]; /* of the request */
     uint8_t question[HM_ENROLL_FRAME_BYTES];
@@ -210,37 +210,37 @@ static enum hm_status judge_answer(struct requesting *requesting, struct peer *p
                                    const struct hm_enroll_answer *answer, bool is_authentic,
                                    struct hm_buf *error)
 {
-    peer->said = (enum hm_status)answer->status;
+    peer->reply_status = (enum hm_status)answer->status;
     /* Anyone who has seen a token can send an unsigned answer, so strip suggested commands from
      * the reason and generate the advice locally. */
     struct hm_bytes reason = hm_text_before_commands(answer->reason);
     struct hm_bytes fallback = hm_bytes_of_text(
-        peer->said == HM_OK ? "accepted, but the signature or the cluster key is missing"
-                            : hm_status_text(peer->said));
+        peer->reply_status == HM_OK ? "accepted, but the signature or the cluster key is missing"
+                                    : hm_status_text(peer->reply_status));
     const char *advice =
-        peer->said == HM_NO_QUORUM
+        peer->reply_status == HM_NO_QUORUM
             ? ". To see which control nodes are down, run `hivemind control status` on a member"
         : !is_authentic ? ""
-        : peer->said == HM_CONFLICT
+        : peer->reply_status == HM_CONFLICT
             ? ". Start the node and repeat the command, which then generates a new key"
-        : peer->said == HM_BAD_CONFIG
+        : peer->reply_status == HM_BAD_CONFIG
             ? ". Restore that name in the configuration. To rename the machine, then run "
               "`hivemind join --rename NEW TOKEN`"
-        : peer->said == HM_NAME_TAKEN
+        : peer->reply_status == HM_NAME_TAKEN
             ? ". Choose another name with --name, or replace that machine with a token from "
               "`hivemind token create --name NAME`"
-        : peer->said == HM_NOT_FOUND || peer->said == HM_DENIED
+        : peer->reply_status == HM_NOT_FOUND || peer->reply_status == HM_DENIED
             ? ". To get a new token, run `hivemind token create` on a control node"
             : "";
     snprintf(peer->reason, sizeof peer->reason, "%s replied%s: %.*s%s", HM_ADDR_TEXT(&peer->addr),
              is_authentic ? "" : " (unverified)", HM_TEXT(reason.size ? reason : fallback), advice);
-    if (!is_authentic || peer->said == HM_OK || peer->said == HM_NOT_READY ||
-        peer->said == HM_NO_QUORUM) {
+    if (!is_authentic || peer->reply_status == HM_OK || peer->reply_status == HM_NOT_READY ||
+        peer->reply_status == HM_NO_QUORUM) {
         renew_request(requesting, peer, hm_now_ms() + REPEAT_MS);
         return NO_ANSWER_YET;
     }
     hm_buf_append_text(error, peer->reason);
-    return peer->said == HM_NOT_FOUND ? HM_DENIED : peer->said;
+    return peer->reply_status == HM_NOT_FOUND ? HM_DENIED : peer->reply_status;
 }
 
 static enum hm_status handle_reply(struct requesting *requesting, struct peer *peer,
@@ -385,7 +385,7 @@ static enum hm_status explain_error(struct requesting *requesting, struct hm_buf
 {
     try_tcp(requesting);
     for (size_t i = 0; i < requesting->count; i++) {
-        if (requesting->peers[i].said == HM_NO_QUORUM) {
+        if (requesting->peers[i].reply_status == HM_NO_QUORUM) {
             hm_buf_append_text(error, requesting->peers[i].reason);
             return HM_NO_QUORUM;
         }

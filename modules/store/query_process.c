@@ -23,11 +23,11 @@
 
 /* Sends the SQL and reads the process's output until EOF. Returns false on timeout or excess
  * output. */
-static bool exchange_with_process(int end, struct hm_bytes sql, struct hm_buf *said)
+static bool exchange_with_process(int end, struct hm_bytes sql, struct hm_buf *output_text)
 {
     hm_ms until = hm_now_ms() + HM_STORE_SLOW_MS + START_MS;
     size_t sent = 0;
-    for (hm_ms now; (now = hm_now_ms()) < until && said->size < OUTPUT_BYTES;) {
+    for (hm_ms now; (now = hm_now_ms()) < until && output_text->size < OUTPUT_BYTES;) {
         struct pollfd ready = {end, (short)(POLLIN | (sent < sql.size ? POLLOUT : 0)), 0};
         if (poll(&ready, 1, (int)(until - now)) > 0 && (ready.revents & POLLOUT)) {
             ssize_t size = send(end, sql.data + sent, sql.size - sent, MSG_DONTWAIT | MSG_NOSIGNAL);
@@ -36,9 +36,9 @@ static bool exchange_with_process(int end, struct hm_bytes sql, struct hm_buf *s
                 (void)shutdown(end, SHUT_WR);
             }
         } else if (ready.revents) {
-            uint8_t *into = hm_buf_extend(said, 64u << 10);
+            uint8_t *into = hm_buf_extend(output_text, 64u << 10);
             ssize_t size = recv(end, into, 64u << 10, MSG_DONTWAIT);
-            said->size -= (64u << 10) - (size_t)(size > 0 ? size : 0);
+            output_text->size -= (64u << 10) - (size_t)(size > 0 ? size : 0);
             if (size == 0 || (size < 0 && errno != EAGAIN)) {
                 return true;
             }
@@ -52,7 +52,7 @@ enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql, struct 
 {
     static const char prefix[] = "hivemind: ";
     const char *const arguments[] = {"hivemind", "store", "query-file", path, NULL};
-    HM_LOCAL(hm_buf, said);
+    HM_LOCAL(hm_buf, output_text);
     int ends[2];
     pid_t pid;
     int how = 0;
@@ -66,7 +66,7 @@ enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql, struct 
         hm_buf_printf(why, "cannot start the SQL query process: %s", strerror(error));
         return HM_IO;
     }
-    bool is_done = exchange_with_process(ends[0], sql, &said);
+    bool is_done = exchange_with_process(ends[0], sql, &output_text);
     close(ends[0]);
     if (!is_done) {
         (void)kill(pid, SIGKILL);
@@ -74,16 +74,16 @@ enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql, struct 
     while (waitpid(pid, &how, 0) < 0 && errno == EINTR) {
     }
     if (is_done && how == 0) {
-        hm_buf_append(out, said.data, said.size);
+        hm_buf_append(out, output_text.data, output_text.size);
         return HM_OK;
     }
     if (!is_done || (WIFSIGNALED(how) && WTERMSIG(how) == SIGXCPU)) {
         hm_buf_append_text(why, "the query exceeded the time limit of 1 second");
-    } else if (WIFSIGNALED(how) || said.size < sizeof prefix) {
+    } else if (WIFSIGNALED(how) || output_text.size < sizeof prefix) {
         hm_buf_printf(why, "the query exceeded the memory limit of %u MiB",
                       HM_STORE_QUERY_BYTES >> 20);
     } else { /* strip the prefix and the newline */
-        hm_buf_append(why, said.data + sizeof prefix - 1, said.size - sizeof prefix);
+        hm_buf_append(why, output_text.data + sizeof prefix - 1, output_text.size - sizeof prefix);
     }
     return HM_BAD_ARGUMENT;
 }

@@ -19,7 +19,7 @@ static struct loaded {
 
 /* The fallback certificate, for clients without SNI and sites without a certificate. The master
  * creates it, so all workers share it. */
-static struct hm_certificate strangers;
+static struct hm_certificate fallback;
 
 static const struct hm_certificate *find_certificate(const char *name, ngx_log_t *log)
 {
@@ -28,7 +28,7 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
     requested.size -=
         requested.size && name[requested.size - 1] == '.'; /* as nginx does with the host */
     if (requested.size == 0 || !hm_route_key_set(&site, HM_ROUTE_CERTIFICATE, requested)) {
-        return &strangers;
+        return &fallback;
     }
     uint64_t generation = hm_table_details(&ngx_hivemind_certificates).generation + 1;
     struct loaded *place = &loaded[site.hash % HM_COUNT(loaded)];
@@ -48,7 +48,7 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
                           why.data);
         }
     }
-    return place->certificate.leaf ? &place->certificate : &strangers;
+    return place->certificate.leaf ? &place->certificate : &fallback;
 }
 
 /* Replaces nginx's certificate callback, which would parse a certificate in every handshake, and
@@ -73,7 +73,7 @@ ngx_int_t ngx_http_hivemind_follow_certificates(ngx_conf_t *cf,
         ngx_strcmp(first->data, "$hivemind_certificate") != 0) {
         return NGX_OK;
     }
-    if (strangers.leaf == NULL && !hm_certificate_make(&strangers)) {
+    if (fallback.leaf == NULL && !hm_certificate_make(&fallback)) {
         ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
                            "hivemind: cannot generate the self-signed fallback certificate");
         return NGX_ERROR;

@@ -115,7 +115,7 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
 /* Stores a newer config, without the addresses that cannot reach the host from this node. A host
  * with no remaining address is reached at its member address. A lite client with no address has
  * ended. */
-static enum hm_status store_config(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
+static enum hm_status apply_config(struct hm_catalog *catalog, struct hm_catalog_entry *entry,
                                    const struct hm_host_state *state, bool shared)
 {
     struct hm_held held;
@@ -207,7 +207,7 @@ static void apply_committed(struct hm_catalog *catalog, struct hm_catalog_entry 
             serve_host(catalog, entry, NULL);
         }
     } else if (is_news(entry, &state)) {
-        (void)store_config(catalog, entry, &state, entry->shared);
+        (void)apply_config(catalog, entry, &state, entry->shared);
     }
 }
 
@@ -317,7 +317,7 @@ enum hm_status hm_catalog_push(struct hm_catalog *catalog, const struct hm_host_
     if (!hm_id_is_none(&entry->host.keeper) && !hm_host_config_fits_lite(bare.config)) {
         return HM_BAD_BYTES;
     }
-    enum hm_status status = store_config(catalog, entry, &bare, true);
+    enum hm_status status = apply_config(catalog, entry, &bare, true);
     if (status == HM_OK) {
         entry->pushed = state->version;
         entry->signer = hm_signature_signer(state->config);

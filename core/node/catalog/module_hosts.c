@@ -76,7 +76,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
 }
 
 static void visit_host(const struct hm_catalog_host *host, uint64_t index,
-                       hm_module_host_visitor *see, void *context)
+                       hm_module_host_visitor *visit, void *context)
 {
     const struct hm_host_config *config = host->config;
     size_t most = config->services_count * hm_max(config->addresses_count, 1);
@@ -86,17 +86,17 @@ static void visit_host(const struct hm_catalog_host *host, uint64_t index,
         hm_catalog_instances_of(host, &config->services[i], &host->addr, add_instance, &instances);
     }
     struct hm_module_host shown = hm_module_hosts_host(host);
-    see(context, &(struct hm_module_committed_host){.id = host->id,
-                                                    .name = shown.name,
-                                                    .addr = shown.addr,
-                                                    .addresses = shown.addresses,
-                                                    .address_count = shown.address_count,
-                                                    .tags = shown.tags,
-                                                    .tag_count = shown.tag_count,
-                                                    .instances = instances.items,
-                                                    .instance_count = (uint32_t)instances.count,
-                                                    .braked = host->braked,
-                                                    .index = index});
+    visit(context, &(struct hm_module_committed_host){.id = host->id,
+                                                      .name = shown.name,
+                                                      .addr = shown.addr,
+                                                      .addresses = shown.addresses,
+                                                      .address_count = shown.address_count,
+                                                      .tags = shown.tags,
+                                                      .tag_count = shown.tag_count,
+                                                      .instances = instances.items,
+                                                      .instance_count = (uint32_t)instances.count,
+                                                      .braked = host->braked,
+                                                      .index = index});
     hm_free(instances.items);
     hm_free(instances.addrs);
 }
@@ -117,11 +117,11 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
         hm_message_decode_only(place->value, HM_MSG_host_address, &arena, &message) == HM_OK &&
         hm_packed_config_read(push.push.state.config, held) == HM_OK;
     if (is_decoded) {
-        const struct hm_host_address *said = &message.host_address;
+        const struct hm_host_address *stored = &message.host_address;
         *host = (struct hm_catalog_host){.id = push.push.state.host,
-                                         .name = said->name,
-                                         .addr = said->addr,
-                                         .braked = said->braked};
+                                         .name = stored->name,
+                                         .addr = stored->addr,
+                                         .braked = stored->braked};
         /* Filter the addresses by the member's address instead of this node's address, so that
          * all nodes get the same result. */
         hm_catalog_drop_addresses(&held->config, &host->addr);
@@ -131,7 +131,7 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
 }
 
 bool hm_module_hosts_visit_committed(const struct hm_view *view, struct hm_bytes key,
-                                     hm_module_host_visitor *see, void *context)
+                                     hm_module_host_visitor *visit, void *context)
 {
     struct hm_catalog_host host;
     struct hm_held held;
@@ -139,18 +139,18 @@ bool hm_module_hosts_visit_committed(const struct hm_view *view, struct hm_bytes
     bool there = read_committed(&view->records, key, &host, &held, &index);
     if (there) {
         host.config = &held.config;
-        visit_host(&host, index, see, context);
+        visit_host(&host, index, visit, context);
         hm_packed_config_fini(&held);
     }
     return there;
 }
 
-void hm_module_hosts_visit_all_committed(const struct hm_view *view, hm_module_host_visitor *see,
+void hm_module_hosts_visit_all_committed(const struct hm_view *view, hm_module_host_visitor *visit,
                                          void *context)
 {
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_HOST_ADDRESSES);
     for (size_t i = range.first; i < range.end; i++) {
-        (void)hm_module_hosts_visit_committed(view, view->records.items[i]->key, see, context);
+        (void)hm_module_hosts_visit_committed(view, view->records.items[i]->key, visit, context);
     }
 }
 

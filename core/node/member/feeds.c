@@ -188,19 +188,19 @@ static void send_payload(void *context, const struct hm_peer *to, struct hm_byte
  * may receive it. */
 static void pump_feeds(struct hm_node *node)
 {
-    struct hm_datagram_batches parcels = {.post = send_payload, .context = node};
+    struct hm_datagram_batches batches = {.post = send_payload, .context = node};
     for (unsigned feed = 0; feed < HM_FEED_COUNT; feed++) {
         struct hm_effect effect;
         while (hm_outbox_pop(&node->feeds[feed].outbox, &effect)) {
             if (effect.kind == HM_EFFECT_SEND) {
-                hm_datagram_batches_add(&parcels, &effect);
+                hm_datagram_batches_add(&batches, &effect);
             } else if (effect.kind == HM_EFFECT_APPLY) {
                 apply_event(node, effect.message);
             } else if (effect.kind == HM_EFFECT_NOTIFY && effect.notice == HM_FEED_BEHIND) {
                 feed_is_behind(node, feed);
             }
         }
-        hm_datagram_batches_close(&parcels);
+        hm_datagram_batches_close(&batches);
     }
 }
 

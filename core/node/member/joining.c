@@ -660,8 +660,8 @@ static const char *advice_for(enum hm_status status)
 /* Stores the reason why another node did not admit this node. The suggested commands are
  * generated locally, based on the status. See hm_key_commands_admit(). `is_rejection`: the reason
  * is the decision about a join, and is logged. */
-static void store_refusal_reason(struct hm_node *node, const struct hm_sender *sender,
-                                 enum hm_status status, struct hm_bytes reason, bool is_rejection)
+static void record_refusal_reason(struct hm_node *node, const struct hm_sender *sender,
+                                  enum hm_status status, struct hm_bytes reason, bool is_rejection)
 {
     HM_LOCAL(hm_buf, why);
     bool is_proved = hm_trust_is_control(node, &sender->key) && !hm_sender_is_revoked(sender);
@@ -743,8 +743,8 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
     bool is_admission = digest->status == HM_OK && digest->cluster == node->cluster;
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
         (is_admission && hm_known_members_outrun(node, digest))) {
-        store_refusal_reason(node, sender, digest->status ? HM_NOT_READY : HM_OK,
-                             digest->status ? digest->reason : (struct hm_bytes){0}, false);
+        record_refusal_reason(node, sender, digest->status ? HM_NOT_READY : HM_OK,
+                              digest->status ? digest->reason : (struct hm_bytes){0}, false);
         schedule_next_join(node);
         return;
     }
@@ -755,7 +755,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
         return;
     }
     if (digest->status != HM_OK) {
-        store_refusal_reason(node, sender, (enum hm_status)digest->status, digest->reason, true);
+        record_refusal_reason(node, sender, (enum hm_status)digest->status, digest->reason, true);
         return;
     }
     hm_joining_adopt(node, digest);
@@ -798,8 +798,8 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
         bool is_no_news = refusal->status == HM_STALE && refusal->generation &&
                           refusal->generation == node->generation;
         if (node->phase == HM_PHASE_JOINING && refusal->status != HM_REMOVED && !is_no_news) {
-            store_refusal_reason(node, sender, (enum hm_status)refusal->status, refusal->reason,
-                                 false);
+            record_refusal_reason(node, sender, (enum hm_status)refusal->status, refusal->reason,
+                                  false);
         }
     }
 }

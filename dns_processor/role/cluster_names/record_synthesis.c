@@ -55,7 +55,7 @@ void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zon
  * so it needs generated records only if this node also has a parent zone. */
 static bool is_composed(const struct hm_dns_build *build, const struct hm_dns_forward *forward)
 {
-    return !forward->config.copied || build->founded[hm_dns_zone_index(forward->zone)].above;
+    return !forward->config.copied || build->created[hm_dns_zone_index(forward->zone)].above;
 }
 
 static void add_name(struct hm_dns_synthesis *composer, struct hm_bytes name)

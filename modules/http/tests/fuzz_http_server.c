@@ -138,7 +138,7 @@ static void start_server(void)
 }
 
 /* Reads what there is; false: the server has closed the connection. */
-static bool hear(int fd, int wait_ms, struct hm_buf *said)
+static bool hear(int fd, int wait_ms, struct hm_buf *reply_text)
 {
     struct pollfd server = {.fd = fd, .events = POLLIN};
     char part[4096];
@@ -147,7 +147,7 @@ static bool hear(int fd, int wait_ms, struct hm_buf *said)
         if (size <= 0) {
             return false;
         }
-        hm_buf_append(said, part, said->size < 16 ? (size_t)size : 0);
+        hm_buf_append(reply_text, part, reply_text->size < 16 ? (size_t)size : 0);
     }
     return true;
 }
@@ -156,7 +156,7 @@ static bool hear(int fd, int wait_ms, struct hm_buf *said)
  */
 static struct hm_buf talk(const uint8_t *data, size_t size, size_t piece, int wait_ms)
 {
-    struct hm_buf said = {0};
+    struct hm_buf reply_text = {0};
     socklen_t name_size;
     const struct sockaddr_un *name = address(&name_size);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -164,17 +164,18 @@ static struct hm_buf talk(const uint8_t *data, size_t size, size_t piece, int wa
     bool open = true;
     for (size_t at = 0; at < size && open; at += piece) {
         size_t part = hm_min(size - at, piece);
-        open = send(fd, data + at, part, MSG_NOSIGNAL) == (ssize_t)part && hear(fd, 0, &said);
+        open = send(fd, data + at, part, MSG_NOSIGNAL) == (ssize_t)part && hear(fd, 0, &reply_text);
     }
     shutdown(fd, SHUT_WR);
-    for (int waited = 0; waited < wait_ms && open && (open = hear(fd, BEAT_MS, &said));
+    for (int waited = 0; waited < wait_ms && open && (open = hear(fd, BEAT_MS, &reply_text));
          waited += BEAT_MS) {
         hm_http_feed_notify(&api.feed,
                             HM_HTTP_FEED_BEATS); /* streams look for their clients then */
     }
     close(fd);
-    HM_ASSERT(said.size == 0 || (said.size >= 7 && memcmp(said.data, "HTTP/1.", 7) == 0));
-    return said;
+    HM_ASSERT(reply_text.size == 0 ||
+              (reply_text.size >= 7 && memcmp(reply_text.data, "HTTP/1.", 7) == 0));
+    return reply_text;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -189,10 +190,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     hm_random_init(&random_bytes, data[1]); /* no request runs */
     requested = 0;
     /* libmicrohttpd may not see at once that the client of half a request has left. */
-    struct hm_buf said = talk(data + 2, size - 2, (size_t)data[0] * 16 + 1, LINGER_MS);
-    hm_buf_fini(&said);
-    said = talk((const uint8_t *)last, sizeof last - 1, sizeof last, ANSWERED_MS);
-    HM_ASSERT(said.size > 0);
-    hm_buf_fini(&said);
+    struct hm_buf reply_text = talk(data + 2, size - 2, (size_t)data[0] * 16 + 1, LINGER_MS);
+    hm_buf_fini(&reply_text);
+    reply_text = talk((const uint8_t *)last, sizeof last - 1, sizeof last, ANSWERED_MS);
+    HM_ASSERT(reply_text.size > 0);
+    hm_buf_fini(&reply_text);
     return 0;
 }

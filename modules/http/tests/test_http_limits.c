@@ -100,7 +100,7 @@ static bool run_at_once(struct hm_module_ctx *ctx, void (*run)(struct hm_module_
 static struct hm_buf send_request(const char *method, const char *path, const char *accept,
                                   const char *body)
 {
-    struct hm_buf said = {0};
+    struct hm_buf reply_text = {0};
     char request[512];
     int size =
         snprintf(request, sizeof request,
@@ -111,13 +111,13 @@ static struct hm_buf send_request(const char *method, const char *path, const ch
     assert_int_equal(connect(fd, (struct sockaddr *)&name, name_size), 0);
     assert_int_equal(send(fd, request, (size_t)size, 0), size);
     for (ssize_t got = 1; got > 0;) {
-        uint8_t *part = hm_buf_extend(&said, 1u << 16);
+        uint8_t *part = hm_buf_extend(&reply_text, 1u << 16);
         got = recv(fd, part, 1u << 16, 0);
-        said.size -= (1u << 16) - (size_t)(got > 0 ? got : 0);
+        reply_text.size -= (1u << 16) - (size_t)(got > 0 ? got : 0);
     }
     close(fd);
-    hm_put_u8(&said, 0);
-    return said;
+    hm_put_u8(&reply_text, 0);
+    return reply_text;
 }
 
 static struct hm_buf get(const char *path, const char *accept)
@@ -136,11 +136,11 @@ static int status_of_write(const char *subjects)
 
 static void expect_status(const char *path, const char *accept, const char *status)
 {
-    struct hm_buf said = get(path, accept);
-    if (strncmp((char *)said.data, status, strlen(status)) != 0) {
-        fail_msg("%s: %.200s, not %s", path, (char *)said.data, status);
+    struct hm_buf reply_text = get(path, accept);
+    if (strncmp((char *)reply_text.data, status, strlen(status)) != 0) {
+        fail_msg("%s: %.200s, not %s", path, (char *)reply_text.data, status);
     }
-    hm_buf_fini(&said);
+    hm_buf_fini(&reply_text);
 }
 
 /* ---- */
@@ -180,12 +180,12 @@ TEST(test_page_of_events)
     for (unsigned next = 0; next <= EVENTS; pages++) {
         char path[64];
         snprintf(path, sizeof path, "/events?max=1024&from=%u", next);
-        struct hm_buf said = get(path, "*/*");
-        const char *found = strstr((char *)said.data, "\"next\":");
+        struct hm_buf reply_text = get(path, "*/*");
+        const char *found = strstr((char *)reply_text.data, "\"next\":");
         assert_non_null(found);
         assert_int_equal(sscanf(found, "\"next\":%u", &next), 1);
-        assert_true(said.size < 16u << 20);
-        hm_buf_fini(&said);
+        assert_true(reply_text.size < 16u << 20);
+        hm_buf_fini(&reply_text);
     }
     assert_int_equal(pages, (EVENTS + 10) / 11); /* of 1 MiB in the log */
 }

@@ -53,7 +53,7 @@ TEST(test_wrong_lines)
 {
     static const struct {
         const char *text;
-        const char *said;
+        const char *reply_text;
     } cases[] = {
         {"", "the file contains no token"},
         {"# nothing\n", "the file contains no token"},
@@ -71,7 +71,7 @@ TEST(test_wrong_lines)
         struct hm_buf error = {0};
         assert_null(hm_http_permissions_read(hm_bytes_of_text(cases[i].text), &error));
         hm_buf_append(&error, "", 1);
-        assert_non_null(strstr((const char *)error.data, cases[i].said));
+        assert_non_null(strstr((const char *)error.data, cases[i].reply_text));
         assert_null(strstr((const char *)error.data, "secret"));
         hm_buf_fini(&error);
     }
@@ -110,13 +110,13 @@ TEST(test_scopes)
     assert_false(hm_http_grant_covers_site(&one, "web.corp.internal"));
 }
 
-static void refuse_file(const char *path, const char *said)
+static void refuse_file(const char *path, const char *reply_text)
 {
     struct hm_buf error = {0};
     assert_null(hm_http_permissions_load(path, &error));
     hm_buf_append(&error, "", 1);
     assert_non_null(strstr((const char *)error.data, path));
-    assert_non_null(strstr((const char *)error.data, said));
+    assert_non_null(strstr((const char *)error.data, reply_text));
     hm_buf_fini(&error);
 }
 

@@ -7,11 +7,11 @@
 
 #include <string.h>
 
-static void assert_said(struct hm_buf *why, const char *said)
+static void assert_said(struct hm_buf *why, const char *reply_text)
 {
     hm_buf_append(why, "", 1);
-    if (!strstr((const char *)why->data, said)) {
-        fail_msg("'%s' is not in '%s'", said, (const char *)why->data);
+    if (!strstr((const char *)why->data, reply_text)) {
+        fail_msg("'%s' is not in '%s'", reply_text, (const char *)why->data);
     }
     hm_buf_fini(why);
 }
@@ -76,7 +76,7 @@ TEST(test_wrong_targets)
 {
     static const struct {
         const char *target;
-        const char *said;
+        const char *reply_text;
     } cases[] = {
         {"services", "must begin with /"},
         {"/%", "hexadecimal"},
@@ -92,7 +92,7 @@ TEST(test_wrong_targets)
         struct hm_http_target target;
         struct hm_buf why = {0};
         assert_false(hm_http_target_read(cases[i].target, NULL, &arena, &target, &why));
-        assert_said(&why, cases[i].said);
+        assert_said(&why, cases[i].reply_text);
         hm_arena_fini(&arena);
     }
 }
@@ -242,7 +242,7 @@ TEST(test_wrong_parameters)
     static const struct {
         const char *path;
         const char *body;
-        const char *said;
+        const char *reply_text;
     } cases[] = {
         {"/services", "", "name is missing"},
         {"/services", "{\"name\": \"web\",\n \"port\" 80}", "line 2, column "},
@@ -260,7 +260,7 @@ TEST(test_wrong_parameters)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct hm_buf why = {0};
         assert_null(read_parameters(&post, cases[i].path, cases[i].body, &why));
-        assert_said(&why, cases[i].said);
+        assert_said(&why, cases[i].reply_text);
     }
 }
 
