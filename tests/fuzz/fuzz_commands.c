@@ -8,6 +8,7 @@
 
 #include <hivemind/command.h>
 
+#include <dlfcn.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
@@ -46,6 +47,13 @@ static const struct {
     {&hm_command_token, {"token", "list"}},
     {&hm_command_token, {"token", "create"}},
 };
+
+/* Some commands load and unload the installed modules. libFuzzer keeps pointers to the coverage
+ * counters of every loaded object, so nothing may be unloaded here. */
+int dlclose(void *)
+{
+    return 0;
+}
 
 /* ---- the node ---- */
 
