@@ -1,8 +1,7 @@
 /* Per-endpoint request and failure counters, in memory shared by all nginx workers. Updates are
  * lock-free, and the counters remain valid if a worker dies at any point.
  *
- * Slots are found by hash. The slot of an endpoint that has been idle for an hour can be reused,
- * so
+ * Slots are found by hash. The slot of an endpoint that has been idle for an hour can be reused, so
  * only active endpoints need slots. */
 #pragma once
 

@@ -4,17 +4,12 @@
  * if both are idle. With a router, it uses the endpoint with the highest score.
  *
  * As in nginx's own methods, an endpoint that fails `max_fails` times is marked down for
- * `fail_timeout` (defaults: HM_BALANCE_MAX_FAILS, HM_BALANCE_FAIL_TIMEOUT_MS). A connection
- * failure
+ * `fail_timeout` (defaults: HM_BALANCE_MAX_FAILS, HM_BALANCE_FAIL_TIMEOUT_MS). A connection failure
  * marks it down immediately. Failures that predate the endpoint's return to the catalog are
- * ignored.
- * A request tries at most HM_BALANCE_TRIES endpoints, and after a failure prefers one that
- * responded
- * recently. If all endpoints are down, the request probes those that refused connections, which
- * is
- * fast, and one unresponsive endpoint. If only unresponsive endpoints remain, one request per
- * second
- * probes them, and the other requests fail immediately instead of timing out.
+ * ignored. A request tries at most HM_BALANCE_TRIES endpoints, and after a failure prefers one that
+ * responded recently. If all endpoints are down, the request probes those that refused connections,
+ * which is fast, and one unresponsive endpoint. If only unresponsive endpoints remain, one request
+ * per second probes them, and the other requests fail immediately instead of timing out.
  *
  * With `wait_ms`, requests wait for an endpoint for that long after the last endpoint was lost.
  * Meanwhile, one request retests the down endpoints every HM_BALANCE_TEST_MS. An endpoint that

@@ -2,17 +2,13 @@
  * other processes.
  *
  * nginx's helper processes run module code as the worker user, so any process of that user could
- * read
- * their memory or kill them. The master therefore spawns the node directly, like a worker: nginx
- * respawns it, tells it to stop, and waits for it to exit.
+ * read their memory or kill them. The master therefore spawns the node directly, like a worker:
+ * nginx respawns it, tells it to stop, and waits for it to exit.
  *
- * Modules have no hook in the master's loop, and on the first start init_module runs before
- * nginx
- * daemonizes. However, a node is needed exactly when workers are forked: after a start, a reload
- * or a
- * rolled-back upgrade. On such a fork, the master sends itself SIGCONT, which nginx does not
- * use. The
- * signal is delivered when the master next waits for signals. */
+ * Modules have no hook in the master's loop, and on the first start init_module runs before nginx
+ * daemonizes. However, a node is needed exactly when workers are forked: after a start, a reload or
+ * a rolled-back upgrade. On such a fork, the master sends itself SIGCONT, which nginx does not use.
+ * The signal is delivered when the master next waits for signals. */
 #include "ngx_hivemind/ngx_hivemind.h"
 
 #include <linux/filter.h>

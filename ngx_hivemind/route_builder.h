@@ -35,8 +35,7 @@ struct hm_name hm_route_builder_refused(const struct hm_route_builder *follow,
  * virtual host or site rule. A virtual host keeps its service even without instances, so that
  * errors can include the service name.
  *
- * Instances with a failing check or a suspected host become SUSPECT. They are the last resort,
- * so
+ * Instances with a failing check or a suspected host become SUSPECT. They are the last resort, so
  * that a faulty check or cluster cannot empty a service. Draining and not yet checked instances
  * become DRAINING. Failures of recovered instances are cleared from `known`, which may be NULL. */
 void hm_route_builder_show(struct hm_route_builder *follow, struct hm_writer *writer,

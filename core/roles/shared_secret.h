@@ -3,16 +3,12 @@
  *
  * The first node that needs the secret generates it, and writes its fingerprint to the record
  * "secret" in the role's scope; the record settles any race. The role's other nodes fetch the
- * secret
- * and store it in their data directories. If all copies are lost, so is the encrypted data.
+ * secret and store it in their data directories. If all copies are lost, so is the encrypted data.
  *
  * When a machine that was authorized for the role is revoked, the log writes the record
- * "exposed/ROLE" in scope permits. Everything written earlier, including the fingerprint, is
- * then
- * considered exposed. A node with the secret generates a new secret, and nothing is encrypted
- * until
- * that is committed. Old secrets are retained, so records need not be rewritten, and a node
- * without
+ * "exposed/ROLE" in scope permits. Everything written earlier, including the fingerprint, is then
+ * considered exposed. A node with the secret generates a new secret, and nothing is encrypted until
+ * that is committed. Old secrets are retained, so records need not be rewritten, and a node without
  * the new secret can still read old records. Each role rotates its own exposed keys. */
 #pragma once
 

@@ -1,8 +1,7 @@
 /* Node keys (Ed25519, RFC 8032), the IDs derived from them, and the letters (signed statements)
  * that they sign. No I/O. See docs/security/node-keys.md.
  *
- * A key ID is 4 zero bytes followed by 12 bytes of the BLAKE2b hash of the public key. A node ID
- * is
+ * A key ID is 4 zero bytes followed by 12 bytes of the BLAKE2b hash of the public key. A node ID is
  * a key ID with a random number in the first 4 bytes. Anyone with the public key can therefore
  * verify a node ID without a lookup, and one key can have many node IDs. */
 #pragma once

@@ -461,8 +461,7 @@ static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
  * - A and AAAA come from the same source, so that they point to the same machines.
  * - A CNAME excludes all other types (RFC 2181, section 10.1).
  * - If the cluster is the first source, the apex NS records of both sources are combined.
- * Delegations are separate zones (delegations.h). Returns true if the name has static records
- * and
+ * Delegations are separate zones (delegations.h). Returns true if the name has static records and
  * they are the only records or override the generated addresses. */
 static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                               struct hm_dns_zone *zone, const struct hm_dns_name *name,

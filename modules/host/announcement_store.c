@@ -2,9 +2,8 @@
  *
  * An announcement with a TTL survives a restart, with a fresh TTL, if the node is still the same
  * member, because the application keeps running. A refresh causes no disk write. The file is
- * ignored
- * if the previous run did not write it, because services may have been withdrawn during that
- * run. */
+ * ignored if the previous run did not write it, because services may have been withdrawn during
+ * that run. */
 #include "core/roles/host_calls.h"
 #include "core/wire/tags.h"
 #include "modules/host/host.h"

@@ -4,8 +4,7 @@
  * events.
  *
  * A frame's id is EPOCH-INDEX, which is the same on every node. All functions run on the HTTP
- * thread
- * unless noted otherwise. */
+ * thread unless noted otherwise. */
 #pragma once
 
 #include "core/base/ids.h"

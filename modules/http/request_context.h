@@ -1,8 +1,8 @@
 /* The state of a request in progress, and the functions available to its handler.
  *
  * A handler runs on the HTTP thread: first with `reply` NULL, then once with the node's reply to
- * each
- * hm_http_query. Each invocation must do exactly one thing: query the node, respond, or reject. */
+ * each hm_http_query. Each invocation must do exactly one thing: query the node, respond, or
+ * reject. */
 #pragma once
 
 #include "core/conf/parser.h"

@@ -16,7 +16,6 @@ struct sim_restored {
 };
 
 /* Writes the disk of a control node that is to start from this backup as `self`, with a new key.
- * Sets `self->id`. False, and the
- * world has failed: it cannot. */
+ * Sets `self->id`. False, and the world has failed: it cannot. */
 bool sim_restore(struct sim_world *world, struct hm_bytes file, struct hm_member *self,
                  struct sim_disk *disk, struct sim_restored *out);

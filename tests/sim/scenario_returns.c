@@ -123,8 +123,7 @@ static void boot(size_t slot)
 }
 
 /* A control node is set back behind a start of its own or behind entries alone, and the leader
- * changes meanwhile or not. It soon recovers, and then any
- * other node may fail. */
+ * changes meanwhile or not. It soon recovers, and then any other node may fail. */
 bool scenario_node_rollback(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     static struct sim_image image;

@@ -3,8 +3,8 @@
 
 #include "core/node/consumer/initial_sync.h"
 
-/* The initial sync of a consumer. The consumer loads the
- * records page by page, and then requests the latest config from every host. */
+/* The initial sync of a consumer. The consumer loads the records page by page, and then requests
+ * the latest config from every host. */
 struct hm_initial_sync {
     bool done;
     /* The feed position of the first control node with a quorum that responded. Reset to zero

@@ -2,10 +2,8 @@
  *
  * They are records in scope dns.secrets, with the key "KIND NAME". Every control node and nginx
  * instance has all records, so the values are encrypted with a random secret that only DNS nodes
- * have. The first DNS node that needs the secret generates it, and commits its fingerprint in
- * the
- * record "secret" of the same scope; if two nodes race, the committed fingerprint wins. The
- * other
+ * have. The first DNS node that needs the secret generates it, and commits its fingerprint in the
+ * record "secret" of the same scope; if two nodes race, the committed fingerprint wins. The other
  * DNS nodes fetch the secret and store it in their data directories. If all copies of the secret
  * are lost, so are the keys. */
 #pragma once

@@ -1,8 +1,7 @@
 /* Keeps secondary zones up to date. Checks each zone for a newer version at the intervals in its
  * SOA record (RFC 1034, section 4.3.5), and after a NOTIFY. Each version is a new image.
  *
- * Zones are saved to disk with the time of the last successful refresh, so that they can be
- * served
+ * Zones are saved to disk with the time of the last successful refresh, so that they can be served
  * immediately after a restart. Only that time uses the wall clock: with a wrong clock, a zone
  * expires too early, or stays valid for one more expiry period. */
 #include "dns_processor/role/transfers/secondary_zones.h"

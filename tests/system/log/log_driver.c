@@ -2,8 +2,7 @@
  * can. docs/examples/kv.c is a small one for readers.
  *
  *     ./log_driver a key a.d a=127.0.0.1:7001 b=127.0.0.1:7002 c=127.0.0.1:7003    # and b, and c
- *     ./log_driver d key d.d --join a=.. b=.. c=.. d=127.0.0.1:7004                # later: another
- * one
+ *     ./log_driver d key d.d --join a=.. b=.. c=.. d=127.0.0.1:7004                # joins later
  *
  * Commands on standard input, one a line; each answer is one line that begins with the number of
  * its command, in whatever order they become known:
