@@ -1,4 +1,4 @@
-/* Limits for datasets. The disk space limits are in exchange.c. */
+/* Limits for datasets. The disk space limits are in replication.c. */
 #pragma once
 
 /* Limits for a row that a client writes. A row must fit into a replication response (replica.c)

@@ -155,7 +155,7 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
                    void (*answered)(struct hm_module_ctx *, struct hm_store_job *,
                                     const struct hm_reply *));
 
-/* ---- exchange.c: replication ---- */
+/* ---- replication.c: replication ---- */
 
 /* Reserves worst-case disk space for pending changes, until the commit. The last few MiB are
  * available only if `is_urgent` is set (deletions and replicated changes). Returns false if
