@@ -38,7 +38,7 @@ struct hm_endpoint_counts {
     /* Router inputs, which the node publishes every second while workers request them. */
     bool wants_location, wants_delays;
     bool is_located;
-    struct hm_location location; /* of this nginx; valid if is_located */
+    struct hm_location location; /* location of this nginx; valid if is_located */
     /* Dataset delays, by a hash of dataset and host. The upper half is the `round` of the last
      * update, and the lower half is the delay in ms. Collisions only make routing slightly less
      * accurate. */

@@ -17,7 +17,7 @@ struct choice {
     struct hm_balance *balance;
     const struct hm_balance_target *target;
     struct hm_route service;
-    uint64_t hash; /* of the service's name */
+    uint64_t hash; /* hash of the service's name */
     uint32_t site; /* the target's site if only some endpoints serve it; otherwise 0 */
     const struct hm_balance_tries *tries;
     struct hm_balance_service *known;

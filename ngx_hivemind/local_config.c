@@ -24,7 +24,7 @@ void hm_local_config_publish(struct hm_module_ctx *ctx, struct hm_bytes items, h
 
 /* An item that at least one node of the compared group has. */
 struct expected_item {
-    struct hm_local_item item; /* of the first such node */
+    struct hm_local_item item; /* item of the first such node */
     struct hm_bytes node;
     size_t seen_by; /* number of the last node that has the item */
 };

@@ -1,10 +1,10 @@
-/* The core module: the main block `hivemind { }`, its sockets and routing table during the
- * life of nginx's master and workers.
+/* The core module: the main block `hivemind { }`, and the lifecycle of its sockets and routing
+ * table in nginx's master and workers.
  *
- * nginx's master exits when init_module fails, and does not start a worker again whose init_process
- * failed. So neither of them fails here. Errors in the configuration are refused while it is read,
- * by `nginx -t` and by a reload, which then keeps the old cycle. Other errors are logged, and nginx
- * runs without the missing part. */
+ * nginx's master exits when init_module fails, and does not restart a worker whose init_process
+ * failed, so neither hook returns an error here. Configuration errors are reported during parsing:
+ * `nginx -t` fails, and a reload keeps the old cycle. Other errors are logged, and nginx runs
+ * without the affected feature. */
 #include "core/base/memory.h"
 #include "core/io/process.h"
 #include "ngx_hivemind/ngx_hivemind.h"

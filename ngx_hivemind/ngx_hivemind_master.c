@@ -19,7 +19,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 
-static struct ngx_hivemind_conf *current; /* of the running cycle; NULL: no node */
+static struct ngx_hivemind_conf *current; /* configuration of the running cycle; NULL: no node */
 static char *title;   /* allocated, since nginx may unload the module before the node ends */
 static bool due;      /* workers were forked since the last check */
 static bool starting; /* the next fork is for a node */

@@ -40,7 +40,7 @@ static struct node {
     struct hm_timer *file_retry;
     uv_work_t work;             /* writes the files */
     bool writes;                /* `work` is running */
-    enum hm_status file_status; /* of the last write; after a failure it is tried again */
+    enum hm_status file_status; /* status of the last write; after a failure it is tried again */
     int file_error;
     const struct hm_table_file *failed_file;
     struct hm_feeder *feeder;

@@ -1,4 +1,5 @@
-/* What nginx looks for in a shared object: the modules in it, and their order (any). */
+/* The symbols that nginx looks up in a shared object: the list of modules, and their order
+ * (unrestricted). */
 #include "ngx_hivemind/ngx_hivemind.h"
 
 extern ngx_module_t ngx_http_hivemind_module;

@@ -16,7 +16,7 @@ struct hm_route_builder {
     /* Addresses that are local to this machine are routed only if a host at `own` announces
      * them. */
     struct hm_addr own;
-    const struct hm_link_addr *links; /* of this machine */
+    const struct hm_link_addr *links; /* addresses of this machine */
     size_t link_count;
     uint64_t history; /* history hash of the records that the table reflects */
     /* Called with a site's allowlist that is in the table, but that the records lost in a

@@ -51,7 +51,7 @@ bool hm_table_map(struct hm_table *table, bool writable)
 {
     char path[32];
     snprintf(path, sizeof path, "/proc/self/fd/%d", table->fd);
-    /* What is mapped from a descriptor that was opened for reading can never be made writable. */
+    /* A mapping of a read-only descriptor can never be made writable. */
     HM_AUTO_CLOSE int fd = writable ? -1 : open(path, O_RDONLY | O_CLOEXEC);
     void *map = mmap(table->map, table->map_bytes, PROT_READ | (writable ? PROT_WRITE : 0),
                      MAP_SHARED | MAP_FIXED, fd >= 0 ? fd : table->fd, 0);

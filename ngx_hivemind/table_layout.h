@@ -9,7 +9,7 @@
 
 /* At the start of the memory. All fields are read and written atomically. */
 struct hm_table_header {
-    uint64_t size;   /* of the memory; only grows */
+    uint64_t size;   /* size of the memory; only grows */
     uint64_t index;  /* place of the index << 8 | log2(slots) */
     uint64_t reuses; /* how often memory of removed routes was released for new ones */
     uint64_t generation;

@@ -28,7 +28,7 @@ struct hm_table_endpoint {
     bool unseen;         /* its host has not yet seen its port open */
     struct hm_name host; /* the host that announced it */
     bool is_located;
-    struct hm_location location; /* of the host; valid if is_located */
+    struct hm_location location; /* location of the host; valid if is_located */
     /* The ids (hm_route_site) of the virtual hosts that the endpoint claims, valid as long as
      * the route. If empty, the endpoint serves all virtual hosts of its service. */
     struct hm_bytes sites;
@@ -47,7 +47,7 @@ enum hm_route_kind { HM_ROUTE_SERVICE, HM_ROUTE_VHOST, HM_ROUTE_CERTIFICATE, HM_
 
 struct hm_route_key {
     enum hm_route_kind kind;
-    uint64_t hash;                    /* of a service: hm_hash_name_nocase */
+    uint64_t hash;                    /* for a service: hm_hash_name_nocase of its name */
     uint8_t size;                     /* at least 1 */
     uint8_t name[HM_TABLE_VHOST_MAX]; /* lower case */
 };

@@ -8,7 +8,7 @@
 
 /* ---- findings ---- */
 
-#define HM_FINDING_BYTES 4096 /* of a text, with the terminating zero */
+#define HM_FINDING_BYTES 4096 /* size of a text, with the terminating zero */
 
 struct hm_finding {
     const char *check;
@@ -53,7 +53,7 @@ void hm_admin_modules_fini(struct hm_admin_modules *modules);
 struct hm_admin_call {
     /* Set by the caller. */
     struct hm_name role;
-    const char *name; /* of the check or step */
+    const char *name; /* name of the check or step */
     bool has_role;
     const struct hm_conf_node *settings; /* may be NULL */
     struct hm_control_client *client;    /* NULL: the node is not running */

@@ -25,7 +25,7 @@ struct arguments {
     struct hm_key_command command;
 };
 
-/* Returns what the operator can do about a refusal of the state machine. */
+/* Returns advice for the operator after the state machine has rejected the command. */
 static const char *refusal_advice(const struct hm_key_command *command,
                                   const struct hm_answer *answer)
 {

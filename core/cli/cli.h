@@ -157,7 +157,7 @@ void hm_refuse_arguments(const struct hm_command *command, struct argp_state *st
  * error. */
 int hm_command_main(const struct hm_command *command, int argc, char **argv);
 
-/* ---- operations.c: the commands that are routes of the HTTP API, too ---- */
+/* ---- operations.c: the commands that are also routes of the HTTP API ---- */
 
 int hm_run_services(struct hm_given *given);
 

@@ -108,7 +108,7 @@ struct making {
     struct output output;
     struct hm_backup_writer writer;
     struct hm_buf bytes;
-    uint64_t index; /* of the last event */
+    uint64_t index; /* index of the last event */
 };
 
 /* Requests the next piece from the node, and writes it. */

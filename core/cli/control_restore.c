@@ -74,7 +74,7 @@ struct restore {
     struct hm_label roles[HM_NODE_ROLES_MAX];
     struct hm_restore_config config;
     const struct hm_member *was; /* the member in the backup that this node replaces, or NULL */
-    int lock;                    /* of the directory; -1: not locked yet */
+    int lock;                    /* lock of the directory; -1: not locked yet */
     struct hm_disk_file *files;  /* in the directory, when it was locked */
     size_t file_count;
     bool replaces;        /* existing control data will be quarantined */

@@ -58,7 +58,7 @@ enum kind {
 
 struct nodes {
     size_t count;
-    const char *socket; /* of the first node */
+    const char *socket; /* control socket of the first node */
     const char *unit;   /* the first node's unit; NULL: unknown */
     struct hm_buf list; /* one line per node */
 };

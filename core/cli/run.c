@@ -65,7 +65,8 @@ struct run {
     struct hm_address_monitor *roaming;
     enum hm_status end;
     struct hm_buf error; /* why the node could not start */
-    /* What `systemctl status` shows, besides the failure of a reload: what the node waits for. */
+    /* The node's state for `systemctl status`: the condition that the node is waiting for. A
+     * failed reload is reported separately. */
     char state[600];
     bool stopping;
 };

@@ -487,8 +487,8 @@ static void handle_outcome(struct hivemind_participant *participant, struct embe
         hm_calls_try_at(calls_of(participant, kind), &call->call, HM_NEVER);
         participant->settles = true;
     } else {
-        /* For a local submission, the applied entry has already completed another call with the
-         * same request. */
+        /* Complete the call now. A local submission gets here only if the applied entry has
+         * completed a different call with the same request. */
         end_call(participant, call, status, answer->index, answer->reason);
     }
 }

@@ -30,7 +30,7 @@ struct embed_call {
     struct hm_call call; /* kind: enum embed_call_kind; message: the data of an entry */
     hivemind_done *done; /* the application's callback, or NULL */
     void *context;
-    struct hm_peer peer; /* the member that a change is about */
+    struct hm_peer peer; /* the member that a membership change affects */
     bool answered;       /* the leader responded; the next three fields hold the response */
     enum hm_status status;
     uint64_t index;

@@ -36,7 +36,7 @@
 /* Maximum suspicions relayed per inquiry. More would not shorten the observers' timeouts. */
 #define RELAYED_MAX 4u
 
-/* What an observer has answered about the target. */
+/* An observer's response about the target. */
 enum {
     QUERIED, /* no response yet */
     LOOKING, /* the observer is probing the target */

@@ -25,7 +25,7 @@ struct hm_push_target {
     hm_ms retry_at;          /* next push; HM_NEVER once acknowledged */
 };
 
-/* The name hm_push is taken by a message. */
+/* The state of the engine that pushes a host's config to consumers. */
 struct hm_pusher {
     struct hm_push_config config;
     struct hm_random random;

@@ -51,7 +51,7 @@ struct hm_reconcile {
     struct hm_peer *peers; /* shuffled */
     size_t peer_count;
     size_t turn;    /* next in `peers` */
-    hm_ms round_at; /* next summary */
+    hm_ms round_at; /* when the next summary is sent */
     hm_ms soon_at;  /* extra summary after a change, or HM_NEVER */
 };
 

@@ -25,7 +25,7 @@ struct hm_address_monitor_events {
     void (*stopped)(void *context, enum hm_status status, const char *why);
 };
 
-/* What the pointers refer to must live until hm_address_monitor_close, except for the key. */
+/* All pointers except the key must remain valid until hm_address_monitor_close. */
 struct hm_address_monitor_config {
     const struct hm_node_config *node; /* read at each start; the address is filled in here */
     const struct hm_key *key;

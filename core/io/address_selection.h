@@ -33,7 +33,7 @@ struct hm_join_route {
 struct hm_address_inputs {
     struct hm_addr advertise; /* zero: select the address automatically */
     bool advertise_here;      /* the machine has this address */
-    uint8_t family;           /* of the node's sockets, 4 or 6; 0: any */
+    uint8_t family;           /* address family of the node's sockets, 4 or 6; 0: any */
     bool joins;               /* `join` is not empty */
     bool on_loopback;         /* all addresses in `join` are loopback: a single-machine cluster */
     const struct hm_join_route *peers;

@@ -58,7 +58,7 @@ struct hm_daemon {
     uint64_t longest_busy_us; /* maximum CPU time between two polls */
     uint32_t key_id;
     struct hm_key module_key; /* derived from the cluster key; the source of module secrets */
-    struct hm_addr addr;      /* of the node */
+    struct hm_addr addr;      /* address of the node */
     struct hm_disk_times disk_times;
     uint64_t malformed_commands;
     uint64_t memory_bytes;

@@ -286,7 +286,7 @@ static bool read_file(int at, const char *name, uint8_t *into, size_t size)
 struct source {
     struct hm_disk_source face;
     int directory;
-    char path[]; /* of the directory, for error messages */
+    char path[]; /* path of the directory, for error messages */
 };
 
 static enum hm_status read_source(void *context, const char *file, uint8_t *into, size_t size,

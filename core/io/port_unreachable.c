@@ -74,7 +74,7 @@ static void end_check(struct hm_refusal_check *check)
     transport->timing_changed = true;
 }
 
-/* Ends an attempt. `error` is that of the connection; 0: it was accepted. */
+/* Ends an attempt. `error` is the connection's error, or 0 if the connection was accepted. */
 static void end_attempt(struct hm_refusal_check *check, int error)
 {
     struct hm_transport *transport = check->transport;

@@ -41,11 +41,12 @@ struct hm_in_link {
     int fd;
     struct hm_watch *watch;
     struct hm_stream_seal seal;
-    struct hm_handshake *handshake; /* of a signed stream, until its first frame; else NULL */
-    struct hm_id peer;              /* the node that signed the first frame */
-    struct hm_id peer_key;          /* the ID of that node's key; zero: unsigned */
-    struct hm_buf got;              /* not yet processed; at most UNPROVED_BYTES before the proof */
-    size_t counted;                 /* its part of `in_bytes` of the transport */
+    struct hm_handshake
+        *handshake;        /* handshake of a signed stream, until its first frame; else NULL */
+    struct hm_id peer;     /* the node that signed the first frame */
+    struct hm_id peer_key; /* the ID of that node's key; zero: unsigned */
+    struct hm_buf got;     /* not yet processed; at most UNPROVED_BYTES before the proof */
+    size_t counted;        /* its part of `in_bytes` of the transport */
     hm_ms began;
     hm_ms used;          /* when bytes last arrived */
     hm_ms frame_began;   /* when the unfinished frame began; 0: there is none */
@@ -119,8 +120,9 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
     return send(link->fd, ours, size, MSG_NOSIGNAL) == (ssize_t)size;
 }
 
-/* Answers a preamble with the key that it names: the cluster key or that of the federation, and
- * during a change of keys the second one of either. False: close the link. */
+/* Responds to a preamble with the key that the preamble identifies: the cluster key, the
+ * federation key or, during a key rotation, the second key of either kind. Returns false if the
+ * link must be closed. */
 static bool handle_preamble(struct hm_in_link *link)
 {
     struct hm_key keys[4] = {[0] = link->transport->key, [2] = link->transport->federation};

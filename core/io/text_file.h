@@ -1,4 +1,4 @@
-/* Reads small files whole, such as those of /proc, to be split into lines and words. */
+/* Reads small files completely, such as the files in /proc, for splitting into lines and words. */
 #pragma once
 
 #include "core/base/words.h"

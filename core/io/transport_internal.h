@@ -64,7 +64,7 @@ struct hm_enrollment {
     uint64_t last_number;
     struct hm_enroll_credits expected;
     struct hm_enroll_credits others[HM_ENROLL_SOURCES]; /* by a hash of the source */
-    uint64_t seed;                                      /* of that hash; random */
+    uint64_t seed;                                      /* seed of that hash; random */
 };
 
 /* The time that incoming streams have taken in one turn of the loop (stream_in.c). */
@@ -98,7 +98,7 @@ struct hm_transport {
     struct hm_cluster_request *asks;
     uint64_t cluster;
     struct hm_sockets sockets;
-    int family; /* of the UDP socket */
+    int family; /* address family of the UDP socket */
     bool timing_changed;
     hm_ms wall_ahead; /* wall clock minus monotonic clock */
 

@@ -39,7 +39,7 @@ struct lite_lease {
     struct hm_bytes config;    /* message host_config, at most LITE_CONFIG_BYTES_MAX; borrowed */
     uint32_t interval_ms;
     uint64_t cluster;   /* 0: not registered with a cluster yet */
-    uint64_t challenge; /* of the member that answered last */
+    uint64_t challenge; /* challenge of the member that answered last */
     struct lite_target joins[LITE_TARGETS_MAX];
     size_t join_count;                            /* 0: no member is known */
     struct lite_target keepers[LITE_KEEPERS_MAX]; /* best first, from the latest reply */
@@ -57,7 +57,7 @@ struct lite_lease {
     hm_ms answered_at; /* time of the last lease confirmation; 0: none, or the lease expired */
     hm_ms give_up_at;  /* when to end an unanswered withdrawal */
     hm_ms refused_wait_ms;
-    char reason[LITE_REASON_MAX]; /* of the last refusal or limit */
+    char reason[LITE_REASON_MAX]; /* reason of the last refusal or limit */
 };
 
 /* Sets the addresses of the --join members, at most LITE_TARGETS_MAX. Call this before the start

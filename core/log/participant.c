@@ -67,7 +67,7 @@ struct hm_participant {
     uint64_t snapshot_bytes; /* size of the last snapshot taken here */
     uint64_t applied_bytes;  /* bytes applied since then */
     uint64_t work;           /* replay cost since compaction: sessions moved, entries searched */
-    enum purpose purpose;    /* of the snapshot in progress, or FOR_NOTHING */
+    enum purpose purpose;    /* purpose of the snapshot in progress, or FOR_NOTHING */
     struct writing writing;
     hm_ms write_at;       /* when to write the next piece */
     struct light *lights; /* oldest first */

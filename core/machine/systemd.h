@@ -9,7 +9,7 @@ struct hm_unit {
     bool enabled;     /* starts at boot */
     char file[32];    /* state of its file: "enabled", "disabled", "masked", .. */
     char user[64];    /* the user that the unit runs as; empty: root */
-    int pid;          /* of its main process; 0: none */
+    int pid;          /* PID of its main process; 0: none */
     char active[16];  /* "active", "activating", "inactive" or "failed" */
     char status[256]; /* status text that the program reports */
 };

@@ -680,7 +680,7 @@ static bool read_attachment(struct hm_node *node, struct hm_sender *sender,
     return true;
 }
 
-/* What the transport reports about a frame. */
+/* The transport's metadata for a frame. */
 struct frame {
     const struct hm_addr *source; /* NULL: unknown */
     bool is_stream;

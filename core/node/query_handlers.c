@@ -307,7 +307,7 @@ struct listing {
     struct hm_instance_view *items;
     size_t count;
     bool none_healthy; /* no instance of the service is healthy, so failing instances are served */
-    struct hm_setting_conflicts conflicts; /* of the service that is being listed */
+    struct hm_setting_conflicts conflicts; /* conflicts of the service that is being listed */
 };
 
 /* Returns the service that owns a virtual host, even if the service has no instance now. Returns

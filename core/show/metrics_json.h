@@ -3,4 +3,4 @@
 
 #include "core/show/column_printer.h"
 
-extern const struct hm_column hm_metrics_columns[]; /* of a message metrics_reply */
+extern const struct hm_column hm_metrics_columns[]; /* columns of a message metrics_reply */

@@ -1,5 +1,5 @@
-/* Which virtual hosts a service may claim: those in domains that a zone allows (records of scope
- * vhosts_allow), and never names with a special meaning, such as `wpad`. */
+/* Decides which virtual hosts a service may claim: names in the domains that a zone allows
+ * (records of scope vhosts_allow), but never names with a special meaning, such as `wpad`. */
 #include "core/state/allowed_vhosts.h"
 
 #include "core/base/words.h"

@@ -11,7 +11,7 @@ void hm_authorization_put(struct hm_state *state, struct hm_authorization_record
 void hm_authorization_put_machine(struct hm_state *state, struct hm_authorization machine,
                                   struct hm_outcome *out);
 
-/* What becomes of a key that loses its authorization. */
+/* The outcome for a key that loses its authorization. */
 enum hm_key_fate {
     HM_KEY_FORGOTTEN, /* a token can admit it again */
     HM_KEY_DENIED,    /* it stays on the deny list */

@@ -21,7 +21,7 @@ struct hm_state {
     /* Ring buffer: the event with index i is at i % events_capacity. Owns the event bodies. */
     struct hm_event *events;
     size_t events_capacity; /* HM_STATE_EVENTS_MAX, or more once a request needed it */
-    size_t events_bytes;    /* of the bodies */
+    size_t events_bytes;    /* total size of the bodies */
     struct hm_recent_failure
         *recent_failures; /* hosts that failed within a day, oldest first; `host` is owned */
     size_t recent_failures_count;

@@ -17,9 +17,9 @@ struct hm_view {
     uint64_t cluster; /* 0: none */
     uint64_t epoch;
     struct hm_id history;
-    uint64_t index;            /* of the latest event seen */
-    uint64_t members_position; /* of the latest event of feed members */
-    uint64_t state_position;   /* of the latest event of feed state */
+    uint64_t index;            /* index of the latest event seen */
+    uint64_t members_position; /* position of the latest event of feed members */
+    uint64_t state_position;   /* position of the latest event of feed state */
     uint64_t state_epoch;      /* epoch of that event, and therefore of the records */
     uint64_t time_ms;          /* log time of the latest event */
     uint64_t total;            /* number of members in the cluster */

@@ -35,7 +35,7 @@ struct hm_field {
 struct hm_struct_fields {
     const struct hm_field *fields;
     uint32_t count;
-    uint32_t bytes; /* of the struct in memory */
+    uint32_t bytes; /* size of the struct in memory */
 };
 
 /* Returns the field descriptions of the body of a message kind, which must exist (asserted). */

@@ -77,8 +77,8 @@ enum hm_peer_frame_kind {
 struct hm_peer_frame {
     enum hm_peer_frame_kind kind;
     struct hm_peer_session *session; /* valid until the next hm_peer_open */
-    uint64_t cluster;                /* of the sender of a payload */
-    struct hm_endpoint sender;       /* of a question */
+    uint64_t cluster;                /* cluster ID of the sender of a payload */
+    struct hm_endpoint sender;       /* sender of a question */
     uint64_t named_salt;
 };
 

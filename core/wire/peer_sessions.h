@@ -34,7 +34,7 @@ struct hm_peer_session {
     uint64_t window[HM_SEAL_WINDOW_FRAMES / 64];
     uint64_t cluster;         /* the peer's cluster id in its newest full frame */
     uint64_t cluster_counter; /* counter of that frame */
-    struct hm_addr source;    /* of the last payload; set by the transport */
+    struct hm_addr source;    /* source address of the last payload; set by the transport */
     uint64_t last_use;        /* value of hm_peer_sessions.uses at the last accepted frame */
     bool is_known;            /* it is in the table of known keys */
 };
@@ -59,7 +59,7 @@ struct hm_peer_sessions {
     struct hm_session_table unknown;
     hm_knows_key *knows; /* NULL: all keys are known */
     void *context;       /* of `knows` */
-    uint64_t seed;       /* of the hash indexes; random */
+    uint64_t seed;       /* seed of the hash indexes; random */
     uint64_t uses;
 };
 

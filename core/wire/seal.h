@@ -80,7 +80,7 @@ struct hm_sealer {
     uint8_t subkey[HM_KEY_BYTES];
     uint32_t key_id;
     uint64_t salt;
-    uint64_t counter; /* of the last frame to any receiver; < 2^48 (8 years at 10^6/s) */
+    uint64_t counter; /* counter of the last frame to any receiver; < 2^48 (8 years at 10^6/s) */
 };
 
 /* `salt`: 64 random bits, generated again at every start of the process. */
@@ -94,7 +94,7 @@ void hm_seal_shared(struct hm_sealer *sealer, uint64_t cluster, struct hm_bytes 
 HM_MUST_USE enum hm_status hm_open_shared(const struct hm_key *key, struct hm_bytes frame,
                                           uint64_t *cluster, struct hm_buf *out);
 
-/* What the seal of a received payload proves. */
+/* The guarantee that the seal of a received payload provides. */
 enum hm_seal_form {
     HM_SEAL_BOUND,  /* it was sealed for this process, and has not been received before */
     HM_SEAL_SHARED, /* only that some holder of the cluster key sealed it, at some time */

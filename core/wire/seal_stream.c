@@ -6,7 +6,7 @@
 #include <sodium.h>
 #include <string.h>
 
-#define VERSION_BOUND 2 /* of a greeting that names the accepting node */
+#define VERSION_BOUND 2 /* version of a greeting that names the accepting node */
 
 void hm_preamble_make(const struct hm_key *key, uint64_t cluster,
                       const uint8_t random[HM_PREAMBLE_RANDOM_BYTES],

@@ -24,7 +24,8 @@
 struct hm_handshake {
     uint8_t secret[HM_KEY_BYTES]; /* the ephemeral X25519 private key */
     uint8_t sent[HM_PREAMBLE_BYTES + HM_SIGNED_GREETING_BYTES + HM_HELLO_BYTES];
-    uint8_t peer_key[HM_PUBLIC_KEY_BYTES]; /* of the other end, once its proof was checked */
+    uint8_t
+        peer_key[HM_PUBLIC_KEY_BYTES]; /* public key of the other end, once its proof was checked */
 };
 
 void hm_preamble_mark(const struct hm_key *key, uint8_t preamble[HM_PREAMBLE_BYTES]);

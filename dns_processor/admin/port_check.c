@@ -24,8 +24,8 @@ static void fix_dns_port(struct hm_doctor *doctor, const struct hm_conf_node *li
         hm_doctor_fix_restart(doctor);
         return;
     }
-    /* If the resolver only listens on one address, the node can use another one with the same
-     * port. */
+    /* If the resolver listens on only one address, the node can use the same port on another
+     * address. */
     bool shares =
         hm_addr_reach(&owner->addr) != HM_REACH_NONE && !hm_addr_same_ip(&other, &owner->addr);
     other.port = shares ? HM_DNS_PORT : OTHER_DNS_PORT;

@@ -671,10 +671,10 @@ enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
 
 /* --- Consul-compatible names --- */
 
-/* Returns the labels, both old and new, from which additional names of a service are derived:
- * HM_UDP_TAG, tags that are valid labels (for Consul-compatible zones) and synthetic hosts
- * (HM_DNS_ADDRESS_HOST). Updates `build->labels` and leaves the instances in `build->targets`.
- * The caller frees the array. */
+/* Returns the previous and the current labels of a service. Each label gives the service an
+ * additional name. A label is HM_UDP_TAG, a tag that is a valid DNS label (in Consul-compatible
+ * zones), or a synthetic host (HM_DNS_ADDRESS_HOST). Updates `build->labels` and leaves the
+ * instances in `build->targets`. The caller frees the array. */
 static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_name *service,
                                  size_t *count)
 {

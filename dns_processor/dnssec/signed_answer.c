@@ -177,9 +177,9 @@ static void add_proof(struct answering *answering, const struct hm_dns_image_nam
     answering->proof_count += at != NULL;
 }
 
-/* Adds the proof for a name: its own NSEC record, or that of the previous name, which covers it.
- * `at` is the name's entry, NULL if it has none. Zones of other servers may be without NSEC
- * records. */
+/* Adds the proof for a name: its own NSEC record, or the previous name's NSEC record, which
+ * covers the name. `at` is the name's entry, or NULL if the name has no entry. Secondary zones
+ * may lack NSEC records. */
 static void prove_by_nsec(struct answering *answering, struct hm_bytes name,
                           const struct hm_dns_image_name *at)
 {

@@ -63,7 +63,7 @@ struct hm_dns_zone_request {
     uint16_t id;
     bool is_notify;
     const struct hm_dns_name *zone;
-    uint16_t type;       /* of the question */
+    uint16_t type;       /* type of the question */
     struct hm_bytes soa; /* data of the SOA record that the request carries; empty: none */
     uint32_t soa_ttl;
 };

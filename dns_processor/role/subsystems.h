@@ -47,7 +47,7 @@ struct hm_dns {
     bool changes_wait;
 
     /* ---- private state: one field per subsystem, named after the subsystem ---- */
-    struct hm_dns_gathered *gathered; /* dns_role.c */
+    struct hm_dns_gathered *gathered; /* pending batch of zone setting changes */
 #define SUBSYSTEM(name) struct hm_dns_##name *name;
 #include "dns_processor/role/subsystems.def"
 #undef SUBSYSTEM

@@ -1,6 +1,6 @@
 /* The table of zone options: settings that are not part of zone_settings (messages.def). Each
  * option is committed as a separate record with the key "ZONE NAME" in the scope dns.zone_options,
- * and is read with hm_dns_cluster_option. A missing record means the default value. A node
+ * and is read with hm_dns_zone_option. A missing record means the default value. A node
  * ignores unknown options, and keeps the previous value if it cannot parse a new one. */
 #pragma once
 

@@ -1,4 +1,4 @@
-/* Routes of Consul's API that read: services, their health, and nodes. */
+/* The read-only routes of Consul's API for services, their health, and nodes. */
 #include "modules/consul/catalog.h"
 
 #include "core/base/release.h"

@@ -6,7 +6,7 @@
 #include "modules/http/api.h"
 
 struct hm_consul {
-    struct hm_addr address; /* of this node */
+    struct hm_addr address; /* address of this node */
     struct hm_machine_names names;
     struct hm_consul_indexes indexes;
     _Atomic uint64_t keys_version; /* the hm_consul_keys_version of this node's records */

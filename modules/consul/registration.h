@@ -18,7 +18,7 @@ struct hm_consul_check {
 };
 
 struct hm_consul_registration {
-    char id[HM_HTTP_ID_MAX + 1];                         /* of the service */
+    char id[HM_HTTP_ID_MAX + 1];                         /* ID of the service */
     struct hm_consul_check checks[HM_CONSUL_CHECKS_MAX]; /* also among the tags of `announce` */
     uint32_t checks_count;
     struct hm_announce announce;

@@ -30,7 +30,7 @@ struct hm_container {
     unsigned inspections_due; /* number of future lists that trigger an inspection */
     json_t *details;          /* the last inspection result */
     json_t *network;          /* the last result for the running container that owns its network */
-    int pid;                  /* of the main process; 0: exited */
+    int pid;                  /* PID of the main process; 0: exited */
     int process;              /* pidfd of that process; -1: exited */
     hm_ms stops_until;        /* the container is stopping, and gets no new requests until then */
 };

@@ -18,7 +18,7 @@
 /* The list includes all labels of all containers, and an image may have megabytes of labels. */
 #define ENGINE_LIST_BYTES_MAX (256u << 20)
 
-#define ANSWER_BYTES_MAX (8u << 20) /* of an event, or of one container's details */
+#define ANSWER_BYTES_MAX (8u << 20) /* maximum size of an event, or of one container's details */
 #define ANSWER_MS        10000u     /* timeout of a request to the engine */
 #define LIST_MS          10000u     /* interval between lists; events report most changes sooner */
 #define PROBE_MS         1000u      /* interval between checks of the containers' ports */

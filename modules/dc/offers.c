@@ -15,7 +15,7 @@
 #define MESSAGE_BYTES_MAX    (60u << 10)
 #define PROBLEMS_MAX         16u /* reported for one DC */
 #define CHALLENGES_KEY       "remote"
-#define CHALLENGES_BYTES_MAX (16u << 10) /* of the responses from all other DCs */
+#define CHALLENGES_BYTES_MAX (16u << 10) /* maximum size of the responses from all other DCs */
 
 char *hm_dc_lower(char *text)
 {

@@ -29,9 +29,9 @@ struct hm_check {
     uint32_t fails;             /* in a row */
     struct hm_probe *probe;     /* NULL: none runs */
     struct hm_command_run *run; /* NULL: none runs; never set together with `probe` */
-    int killed;                 /* of a cancelled command that may not have ended; -1: none */
+    int killed;                 /* from hm_command_cancel: a command that may still run; -1: none */
     hm_ms next_at;              /* when to start the next probe or command */
-    hm_ms deadline;             /* of the running probe or command */
+    hm_ms deadline;             /* deadline of the running probe or command */
 };
 
 /* ---- settings ---- */

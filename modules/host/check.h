@@ -20,7 +20,7 @@ struct hm_check_plan {
     struct hm_check_plan *next; /* the service's next check, or NULL; all must pass */
     bool listens;               /* look up the port in the kernel's socket tables */
     const char *command;        /* command for /bin/sh; NULL: an HTTP request or a TCP connection */
-    const char *path;           /* of an HTTP request; NULL: a TCP connection */
+    const char *path;           /* path of an HTTP request; NULL: a TCP connection */
     bool tls;                   /* HTTPS instead of HTTP */
     const char *host;           /* Host header of the request; NULL: the address */
     uint32_t status;            /* expected HTTP status; 0: any of 2xx and 3xx */

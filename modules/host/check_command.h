@@ -1,4 +1,4 @@
-/* A health check by a command, which passes if the command ends with exit status 0. */
+/* A health check that runs a command, and passes if the command exits with status 0. */
 #pragma once
 
 #include "modules/host/check_probe.h"

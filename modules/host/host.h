@@ -34,7 +34,7 @@ struct hm_host {
      * known whether this node is still the same member. Set only at the start: a change report
      * relies on `version` being 0 while this flag is set. */
     bool undecided;
-    uint64_t version; /* of the host config that was published last; 0: none yet */
+    uint64_t version; /* version of the host config that was published last; 0: none yet */
 };
 
 /* A decoded request. */

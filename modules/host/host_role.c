@@ -13,7 +13,7 @@
 
 #define UNDECIDED_MS 50u /* interval for checking whether this is still the same member */
 
-#define FIRST_VERSION 1u /* of the host config, after each start of the node */
+#define FIRST_VERSION 1u /* version of the host config, after each start of the node */
 
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service)
 {
@@ -334,7 +334,7 @@ static void report_refusals(const struct hm_host *host)
         } else if (refusal->reason.size && memmem(refusal->reason.data, refusal->reason.size,
                                                   "--internal", strlen("--internal"))) {
             hm_module_status_field(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
-        } else if (refusal->service.size == 0) { /* of the whole host */
+        } else if (refusal->service.size == 0) { /* the whole host was rejected */
             hm_module_status_field(
                 host->ctx, "failing virtual hosts",
                 "this host has reached the limit of %u virtual hosts; # announce the "

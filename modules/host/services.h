@@ -1,4 +1,4 @@
-/* The services of this host: those of its configuration and those announced by command. */
+/* The services of this host, both configured and announced. */
 #pragma once
 
 #include "modules/host/check.h"

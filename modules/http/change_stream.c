@@ -74,9 +74,9 @@ static struct hm_http_topic topic_of(const struct hm_http_call *call)
  * client's last event, and then the feed from `next`, which may repeat some changes. */
 struct start {
     uint64_t next;
-    unsigned round; /* of the feed, when it had `next` */
+    unsigned round; /* round of the feed, when it had `next` */
     bool is_reset;
-    const char *prefix; /* of the frames that the client receives; in the call's arena */
+    const char *prefix; /* prefix of the frames that the client receives; in the call's arena */
 };
 
 static void request_items(struct hm_http_call *call, const char *since)

@@ -51,7 +51,7 @@ enum hm_http_feed_news {
 struct hm_http_topic {
     const struct hm_http_change_stream *stream; /* NULL: the events of the cluster */
     struct hm_name role;
-    uint32_t number; /* of the role's message */
+    uint32_t number; /* number of the role's message */
     struct hm_name name;
 };
 
@@ -60,10 +60,11 @@ struct hm_http_feed {
     const struct hm_http_feed_source *source;
     struct hm_http_feed *_Atomic after; /* the next feed, of a topic */
     struct hm_http_topic topic;
-    struct hm_buf version; /* of the topic, after all events of the feed */
+    struct hm_buf version; /* version of the topic, after all events of the feed */
     LIST_HEAD(, hm_http_event_stream) streams;
-    _Atomic unsigned stream_count; /* of the first feed: streams of all feeds */
-    struct hm_http_event *events;  /* a ring by their index; oldest <= next */
+    _Atomic unsigned
+        stream_count; /* used in the first feed only: the number of streams of all feeds */
+    struct hm_http_event *events; /* a ring by their index; oldest <= next */
     uint64_t oldest;
     uint64_t next;
     size_t bytes; /* size of all frames */
@@ -100,7 +101,7 @@ void hm_http_feed_add(struct hm_http_feed *feed, uint64_t index, const struct hm
 struct hm_http_stream_filter {
     const char *host;    /* NULL: all hosts */
     const char *service; /* NULL: all services */
-    const char *prefix;  /* of the data in a frame; NULL: any */
+    const char *prefix;  /* prefix of the data in a frame; NULL: any */
     struct hm_buf *text; /* sent before all events; NULL: none */
 };
 

@@ -26,8 +26,8 @@ struct hm_http_request {
     char *target; /* path and query as the client sent them */
     char *token;  /* removed from the target, to keep it out of logs and caches */
     struct hm_buf body;
-    size_t answer_bytes; /* of an answer that was made for this request, or of the beginning of a
-                            stream; set before hm_http_reply */
+    size_t answer_bytes; /* size of an answer that was made for this request, or of the beginning of
+                            a stream; set before hm_http_reply */
     /* The following fields are for server.c. */
     struct hm_http_server *server;
     struct MHD_Connection *connection;

@@ -28,7 +28,7 @@ struct hm_cluster_survey {
     bool is_control_unreachable; /* set by a caller that already knows, to avoid another timeout */
     const struct hm_control_sides *modules; /* the installed modules; must outlive the survey */
     enum hm_survey_step step;
-    size_t module_index; /* of the module that HM_SURVEY_ROLES queries next */
+    size_t module_index; /* index of the module that HM_SURVEY_ROLES queries next */
     struct hm_status_reply status;
     struct hm_control_reply control;
     struct hm_members_reply members;

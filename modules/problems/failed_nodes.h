@@ -10,8 +10,8 @@
 
 struct hm_failed_node {
     struct hm_name name;
-    uint64_t index;         /* of the event that removed the node; 0: the node has not failed */
-    uint64_t time_ms;       /* of that event, in Unix milliseconds */
+    uint64_t index;   /* index of the event that removed the node; 0: the node has not failed */
+    uint64_t time_ms; /* time of that event, in Unix milliseconds */
     struct hm_label *roles; /* none for a lite client */
     uint32_t role_count;
     struct hm_name *services; /* as last committed; none if that event is no longer retained */

@@ -9,7 +9,7 @@
 
 struct hm_dev_nginx {
     const char *directory;      /* for all its files */
-    const struct hm_name *name; /* of the `hivemind dev` node; the nginx node is NAME-nginx */
+    const struct hm_name *name; /* name of the `hivemind dev` node; the nginx node is NAME-nginx */
     uint16_t join_port;         /* port of that node */
     uint16_t port;              /* port of nginx's own node */
     uint16_t http_port;

@@ -41,7 +41,7 @@ struct peer {
     char reason[512]; /* reason from the last non-final response; empty: none */
     enum hm_status reply_status;            /* status of that answer */
     struct hm_enroll_challenge challenge;   /* from the last signed answer that had one */
-    uint8_t secret[HM_ENROLL_SECRET_BYTES]; /* of the request */
+    uint8_t secret[HM_ENROLL_SECRET_BYTES]; /* secret of the request */
     uint8_t question[HM_ENROLL_FRAME_BYTES];
 };
 
@@ -175,7 +175,7 @@ static void send_request(const struct hm_token *token, struct peer *peer, hm_ms 
         peer->fd = hm_socket_connect(&peer->addr, SOCK_DGRAM);
     }
     if (peer->fd < 0 || send(peer->fd, datagram, sizeof datagram, 0) < 0) {
-        peer->why = errno; /* of this datagram, or an ICMP error about the last one */
+        peer->why = errno; /* error of this datagram, or an ICMP error about the last one */
     }
     peer->request_at = now + peer->wait_ms;
     peer->wait_ms = 2 * peer->wait_ms < REPEAT_MOST ? 2 * peer->wait_ms : REPEAT_MOST;

@@ -57,7 +57,7 @@ static const struct argp_option options[] = {
 struct init {
     struct hm_setup setup;
     const char *zones[HM_SETUP_ZONES_MAX];
-    char names[HM_SETUP_ZONES_MAX][HM_DOMAIN_MAX + 1]; /* of the backup's zones */
+    char names[HM_SETUP_ZONES_MAX][HM_DOMAIN_MAX + 1]; /* names of the backup's zones */
     struct hm_backup_check backup;
     struct hm_key key;
     struct hm_root_key root_key; /* from the directory of the backup */

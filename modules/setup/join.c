@@ -66,7 +66,7 @@ struct join {
     bool is_unanswered;          /* the setup continues although the enrollment failed */
     char text[TOKEN_TEXT_BYTES]; /* the token with its addresses; wiped after use */
     struct hm_enrolled enrolled; /* wiped after use */
-    struct hm_key secret;        /* of this machine; wiped after use */
+    struct hm_key secret;        /* secret key of this machine; wiped after use */
     /* Memory that `setup` points to. */
     struct hm_token token; /* wiped after use */
     struct hm_key seed;    /* wiped after use */

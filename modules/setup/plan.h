@@ -55,7 +55,7 @@ struct hm_setup_plan {
 
     struct hm_addr own;        /* address for other machines */
     struct hm_port_owner busy; /* owner of port 53 at that address; addr none: nobody */
-    struct hm_addr listen;     /* of the DNS server; none: port 53 on all addresses */
+    struct hm_addr listen;     /* address of the DNS server; none: port 53 on all addresses */
     struct hm_addr dns;        /* where programs on this machine reach the DNS server */
     struct hm_addr page;       /* address of the web UI (role http) */
 

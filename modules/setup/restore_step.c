@@ -66,7 +66,7 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
     if (!plan->request->backup) {
         return EXIT_OK;
     }
-    if (plan->votes) { /* of this cluster, as the plan has checked */
+    if (plan->votes) { /* the node is a voter of this cluster; the plan has verified that */
         printf("  kept %s, which already contains this cluster's data; use --replace to overwrite "
                "it\n",
                directory);

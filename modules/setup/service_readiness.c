@@ -332,7 +332,8 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
     struct hm_http_reply reply;
     /* nginx keeps serving its table while its new node joins, and that join may still fail. */
     hm_ms doubts_until = hm_min(end, joins_until);
-    /* With a new key, nginx is not a member until the node that has this key says so. */
+    /* With a new key, nginx counts as a member only after the node with that key reports its
+     * membership. */
     bool is_out = plan->request->renews_keys;
     bool has_old_key = is_out;
     do { /* a server block of another site may answer during the reload */

@@ -49,7 +49,7 @@ struct hm_setup_service {
 struct hm_setup {
     const char *command; /* such as "hivemind join"; written to the generated files */
     char *again;         /* the command line that resumes the setup; a restore removes --replace */
-    const char *name;    /* of the node; NULL: the host name */
+    const char *name;    /* name of the node; NULL: the host name */
     unsigned roles;      /* of enum hm_setup_role; 0: the defaults for this machine */
     unsigned former;     /* with a backup: the roles that this machine had; 0: unknown */
     bool keeps_roles;    /* without `roles`, do not add nginx to a configured machine */
@@ -104,9 +104,10 @@ bool hm_setup_is_member(struct hm_buf *who);
 
 /* The existing node of a machine: its daemon or, without a daemon, its nginx node. */
 struct hm_setup_present {
-    struct hm_name name; /* of the machine; empty: it is not set up, or its file has an error */
-    unsigned roles;      /* of enum hm_setup_role */
-    bool has_trusted;    /* the node has a stored list of trusted control nodes */
+    struct hm_name
+        name;         /* name of the machine; empty: it is not set up, or its file has an error */
+    unsigned roles;   /* of enum hm_setup_role */
+    bool has_trusted; /* the node has a stored list of trusted control nodes */
     /* An earlier run has stored the endorsement with which the cluster admits the node. */
     bool has_endorsement;
     bool runs;

@@ -1,4 +1,4 @@
-/* Prints what a setup has made, and what to try next. */
+/* Prints the result of a setup, and suggests the next steps. */
 #include "core/cli/propagation_output.h"
 #include "modules/setup/setup.h"
 #include "modules/setup/steps.h"

@@ -195,7 +195,8 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     uint64_t id_before = dataset->record.dataset.id;
     HM_LOCAL(hm_buf, path);
     hm_arena_clear(&dataset->arena);
-    /* A node whose replica is ready no longer needs the wait that began with its start (below). */
+    /* A ready replica cancels the delay before this node adds itself to the record. The delay is
+     * set below, after a start or a restore. */
     if (dataset->is_ready) {
         dataset->returns_ms = 0;
     }

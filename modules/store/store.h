@@ -82,7 +82,7 @@ struct hm_store_job {
     uint64_t token;                  /* the request to reply to; 0: none */
     struct hm_id from;               /* the requesting node; none: a client of this node */
     bool is_forwarded;               /* `from` passed the request on, so this node must not */
-    hm_ms deadline_ms;               /* of a forwarded write; see store_forward */
+    hm_ms deadline_ms;               /* deadline of a forwarded write; see store_forward */
     struct hm_buf body;              /* an encoded message */
     struct hm_store_message message; /* `body`, decoded into `arena` by hm_store_read_body */
     struct hm_arena arena;

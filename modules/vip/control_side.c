@@ -46,7 +46,7 @@ static const struct hm_scope_rules scopes[] = {
  * hosts among those. */
 struct hosts {
     const struct hm_module_ctx *ctx;
-    const struct hm_name *holder; /* of the VIP */
+    const struct hm_name *holder; /* holder of the VIP */
     bool has_holder;
     size_t all;
     size_t with_role;

@@ -287,7 +287,7 @@ static void change_vip(struct hm_module_ctx *ctx, uint64_t token, uint32_t numbe
     } else {
         struct hm_vip_request request = {token, *addr, service, .change = *change,
                                          .rank = UINT64_MAX};
-        request.change.zone = (struct hm_bytes){0}; /* points into the body of the request */
+        request.change.zone = (struct hm_bytes){0}; /* would outlive the request body */
         if (number == HM_VIP_MOVE) {
             request.host = hm_name_lower(&change->host);
         }

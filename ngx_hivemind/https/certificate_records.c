@@ -20,9 +20,9 @@
 #define WRITE_MS            5000
 #define CHANGE_BYTES_MAX    (900u << 10) /* per command, to fit one log entry */
 #define HM_CERTIFICATES_MAX 1000u        /* listing all of them takes 0.1 s */
-#define TEXT_BYTES_MAX      (32u << 10)  /* of a certificate */
+#define TEXT_BYTES_MAX      (32u << 10)  /* maximum size of a certificate */
 #define CLOCKS_APART_MS     600000u      /* tolerated clock skew of a CA */
-#define CHANGES_MAX         256u         /* of a write */
+#define CHANGES_MAX         256u         /* maximum changes in a write */
 
 /* ---- records ---- */
 

@@ -11,7 +11,7 @@
 /* This worker's cache of parsed certificates, by site hash. Parsing takes a third as long as a
  * handshake. */
 static struct loaded {
-    uint64_t generation; /* of the table; 0: empty */
+    uint64_t generation; /* generation of the table; 0: empty */
     hm_ms until;         /* Unix time at which the choice must be reevaluated */
     struct hm_route_key site;
     struct hm_certificate certificate; /* all zero: the cluster has none for this site */

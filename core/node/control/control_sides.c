@@ -10,7 +10,8 @@
 
 /* A zeroed struct is a valid initial state. */
 struct hm_control_contexts {
-    struct hm_module *modules; /* what the functions of module.h need of each side; NULL: closed */
+    struct hm_module
+        *modules; /* the module struct of each side, for the functions of module.h; NULL: closed */
     hm_ms lead_tick_at;
 };
 

@@ -147,10 +147,10 @@ void hm_stale_data_directory_note_start(struct hm_node *node, const struct hm_id
 
 /* ---- liveness_sweep.c ---- */
 
-/* Liveness sweep ("roll call") after a recovery or a restore. The leader of the new generation
- * pings all members, to learn which are alive and have followed. A member that is still in the
- * old generation is notified of the new generation, and has 15 s to follow before it can be
- * declared failed. */
+/* Liveness sweep after a recovery or a restore. The leader of the new generation pings all
+ * members, to learn which are alive and have followed. A member that is still in the old
+ * generation is notified of the new generation, and has 15 s to follow before it can be declared
+ * failed. */
 
 /* Records that a member has sent a message in this generation. */
 void hm_liveness_sweep_answered(struct hm_node *node, const struct hm_id *id);

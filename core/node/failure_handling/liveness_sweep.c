@@ -80,7 +80,7 @@ static void begin_roll(struct hm_node *node)
 }
 
 /* Pings a member. Every live member responds, and the response contains its generation (see
- * hear_other_generation). */
+ * handle_other_generation in dispatch.c). */
 static void call_member(struct hm_node *node, struct hm_roll_entry *entry)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, &entry->id);

@@ -21,7 +21,7 @@
  * again after a restart. */
 struct hm_refused_events {
     struct refused {
-        uint64_t position; /* of the last rejected event; 0: already requested */
+        uint64_t position; /* position of the last rejected event; 0: already requested */
         uint32_t asks;     /* pulls since a control node last responded */
     } items[HM_FEED_COUNT];
     uint32_t forgeries;

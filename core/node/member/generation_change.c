@@ -147,7 +147,7 @@ static size_t list_neighbours(const struct hm_node *node, struct hm_peer *out)
     size_t count = 0;
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_member *member = members->items[i];
-        /* The new leader notifies the other control nodes itself (tell_generation in
+        /* The new leader notifies the other control nodes itself (notify_generation in
          * recovery.c). */
         if (!hm_id_equal(&member->id, &node->id) && !hm_member_has_role(member, "control")) {
             out[count++] = (struct hm_peer){member->id, member->addr};

@@ -85,7 +85,7 @@ struct hm_policy {
     enum hm_policy_transport transport;
     enum hm_policy_scope scope;
     const char *subject;   /* the field that must equal the sender's id; NULL: none */
-    size_t subject_offset; /* of that field in struct hm_message */
+    size_t subject_offset; /* offset of that field in struct hm_message */
     uint32_t conditions;   /* enum hm_policy_condition */
     bool when_fenced;      /* a fenced node accepts the message */
     enum hm_policy_rank receivers;

@@ -29,7 +29,7 @@ struct hm_sender {
     struct hm_addr source; /* source address of the frame, without a port; none: this machine */
 
     /* Attachments of the current message. */
-    const struct hm_endorsement *endorsement; /* of a join or a keepalive; NULL: none */
+    const struct hm_endorsement *endorsement; /* endorsement of a join or a keepalive; NULL: none */
     struct hm_id requester; /* the node whose role_call a control node forwards; none: the sender */
 };
 

@@ -193,8 +193,8 @@ static void name_node(const struct hm_dns_node *node, const char *prefix,
     (void)snprintf(text, HM_DNS_NAME_TEXT_BYTES, "%s%s", prefix, HM_DNS_NAME_TEXT(&name));
 }
 
-/* Finds the source for a name without a node, like the look-up in answer.c: a wildcard or DNAME
- * above it, the address of a host, or only its zone. */
+/* Finds the source for a name without a node, like the lookup in query_handler.c: a wildcard or
+ * DNAME above it, the address of a host, or only its zone. */
 static void find_other_source(const struct hm_dns_map *map, const struct hm_dns_zone *zone,
                               const struct hm_dns_name *name, struct source *out)
 {

@@ -20,7 +20,7 @@ uint64_t hm_dns_role_records_version(const struct hm_records *records);
 struct hm_dns_role_record {
     struct hm_name role;
     struct hm_bytes name; /* relative to the zone; valid until the records change */
-    uint64_t index;       /* of its last change */
+    uint64_t index;       /* index of its last change */
     struct hm_dns_addresses addresses;
 };
 

@@ -19,13 +19,13 @@ enum { HM_DNS_NO_ERROR = 0, HM_DNS_SERVER_FAILED = 2, HM_DNS_NO_NAME = 3, HM_DNS
 struct hm_dns_response {
     uint8_t code;     /* response code, as above (RFC 1035, section 4.1.1) */
     uint16_t answers; /* records in the answer section */
-    uint16_t size;    /* of the whole reply */
+    uint16_t size;    /* size of the whole reply */
     uint8_t bytes[HM_DNS_RESPONSE_BYTES_MAX];
 };
 
 /* A record of the answer or authority section. */
 struct hm_dns_response_record {
-    unsigned number;       /* of the record, from 1 */
+    unsigned number;       /* number of the record, from 1 */
     bool is_answer;        /* false: in the authority section */
     bool has_queried_name; /* the owner is the queried name */
     uint16_t type;
