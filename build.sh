@@ -3,7 +3,7 @@
 # verb first installs the Debian packages that it needs and that are missing.
 set -euo pipefail
 cd "$(dirname "$0")"
-export NINJA_STATUS='  %p ' # as show_progress has it for packages
+export NINJA_STATUS='  %p ' # the same format as show_progress
 
 # verb | arguments | description. The function do_VERB below runs it.
 verbs='
@@ -25,10 +25,10 @@ help    |                      | show this help
 # Debian packages, grouped by purpose.
 compiler='gcc libc6-dev meson ninja-build pkg-config'
 libraries='libuv1-dev libsodium-dev liburcu-dev libyaml-dev libjansson-dev libldns-dev libmicrohttpd-dev libsqlite3-dev libssl-dev'
-nginx_headers='libpcre2-dev zlib1g-dev' # what nginx's own headers include
+nginx_headers='libpcre2-dev zlib1g-dev' # required by nginx's headers
 running='nginx libnginx-mod-stream curl iproute2 procps python3'
 checking='python3 clang-format git'
-fuzzing='clang libclang-rt-dev libcmocka-dev llvm' # llvm has the symbolizer: exceptions name functions
+fuzzing='clang libclang-rt-dev libcmocka-dev llvm' # llvm provides the symbolizer, which suppressions by function name need
 quick_testing='bind9-dnsutils libcmocka-dev'
 testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble uacme zsh'
 dns_peers='caddy dnstap-ldns fstrm-bin haproxy unbound dnsmasq-base nsd knot bind9 pdns-server pdns-backend-sqlite3 bind9-utils knot-dnssecutils knot-dnsutils ldnsutils'
@@ -55,7 +55,7 @@ usage_error() {
 # need PACKAGE..: installs the missing ones. Without root it prints the command to run and exits with 2.
 need() {
     local missing=() package
-    command -v dpkg-query >/dev/null || return 0 # not Debian: meson names what it lacks
+    command -v dpkg-query >/dev/null || return 0 # not Debian: meson reports missing dependencies
     for package in $(printf '%s\n' "$@" | sort -u); do
         dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null | grep -qx installed ||
             missing+=("$package")
@@ -88,7 +88,7 @@ show_progress() {
     if [ -t 1 ]; then printf '\r\033[K'; fi
 }
 
-# await_updates: waits up to 10 minutes while the machine installs updates by itself, as new ones do.
+# await_updates: waits up to 10 minutes for unattended upgrades, which are common on new machines.
 await_updates() {
     local second
     for second in {1..600}; do
@@ -124,8 +124,8 @@ install_packages() {
     rm -f "$log"
 }
 
-# unpack DIR PACKAGE..: unpacks packages below DIR instead of installing them or what they depend on. Returns 1 when
-# they cannot be had.
+# unpack DIR PACKAGE..: unpacks packages below DIR without installing them or their dependencies. Returns 1 if the
+# packages are unavailable.
 unpack() {
     local dir=$1 stamp package
     shift
@@ -145,8 +145,8 @@ unpack() {
     apt-cache policy "$@" | grep Candidate >"$dir/.unpacked"
 }
 
-# resolver_for_tests: systemd-resolved would change how this machine asks DNS servers, so it is only unpacked, and
-# what it depends on is installed. Only root can run the tests that use it.
+# resolver_for_tests: installing systemd-resolved would change this machine's DNS resolution, so the package is only
+# unpacked, and its dependencies are installed. Only root can run the tests that use it.
 resolver_for_tests() {
     local dir=build-san/debian package
     if [ "$(id -u)" != 0 ] || ! unpack $dir systemd-resolved libsystemd-shared; then return 0; fi
@@ -199,8 +199,8 @@ configure_plain() {
         -Dprefix="$prefix" ${multiarch:+-Dlibdir=lib/$multiarch}
 }
 
-# compile DIR TARGET..: a terminal shows how far it is. What compilers say is shown when they fail: the linker warns of each
-# static program, which is meant to be one.
+# compile DIR TARGET..: shows progress on a terminal. Compiler output is shown only on failure, because the linker
+# prints expected warnings for every static program.
 compile() {
     local dir=$1 log=$1/compile.log
     shift
@@ -221,7 +221,7 @@ compile() {
 #   fuzz   the product and the fuzzers, built by clang with sanitizers
 do_build() {
     local kind=${1:-plain} dir=build-${1:-plain} target=all
-    # Lines are all that a sanitizer prints: more information for debuggers takes a sixth of the time to compile.
+    # Sanitizers need only line numbers. Full debug information would take a sixth of the compile time.
     local strict='-Dc_args=-fno-sanitize-recover=all -g1'
     case "$kind" in
     plain)
@@ -321,7 +321,7 @@ do_bench() {
     shift
     need $compiler $libraries $nginx_headers $running
     need $(packages_of "$script")
-    # Programs to compare with. A bench goes on without one, and says so.
+    # Programs to compare with. A benchmark reports a missing program and continues.
     for peer in $(sed -n 's/^# peers: //p' "$script"); do
         (need "$peer") || echo "build.sh: package $peer is not available" >&2
     done

@@ -4,11 +4,11 @@ project('hivemind', 'c', version: '1.0.0', license: 'Apache-2.0',
 add_project_arguments('-Wshadow', '-Wconversion', '-Wformat-security',
   '-Wno-missing-field-initializers', '-D_GNU_SOURCE', '-fno-strict-aliasing',
   '-fPIC', '-fno-semantic-interposition', language: 'c')
-# A parameter that a function does not use has no name, which C has allowed since C23 only.
+# Unused parameters have no name, which is standard C only since C23.
 add_project_arguments(meson.get_compiler('c').get_supported_arguments('-Wno-c2x-extensions'),
   language: 'c')
 
-# Packed relocations (DT_RELR) take a bit for each pointer in a table in place of 24 bytes. A libc that names them can load them.
+# Packed relocations (DT_RELR) need one bit per pointer instead of 24 bytes. A libc that defines DT_RELR can load them.
 if meson.get_compiler('c').has_header_symbol('elf.h', 'DT_RELR')
   add_project_link_arguments(meson.get_compiler('c').get_supported_link_arguments('-Wl,-z,pack-relative-relocs'), language: 'c')
 endif
@@ -17,11 +17,11 @@ if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
 
-# What modules include is <hivemind/...> in the tree, too.
+# Bundled modules also include the public headers as <hivemind/...>.
 root = include_directories('.', 'core/include')
 
-# Where people find what was built, the same in every build directory: rows `link=target`, both from
-# the build directory. The modules of modules/ are built in build/modules/ and need no row.
+# Links that give the build results the same paths in every build directory. Each row is `link=target`, relative to the
+# build directory. The modules of modules/ are built in build/modules/ and need no row.
 layout = [
   'bin/hivemind=core/cli/hivemind',
   'bin/hivemind-lite=core/lite/hivemind-lite',
@@ -32,7 +32,7 @@ layout = [
 
 subdir('ngx_hivemind/nginx')
 
-# Floors, lowest first: each may use those above it in this list and no other.
+# The layers, lowest first. Each layer may use only the layers before it in this list.
 subdir('core')
 subdir('modules')
 subdir('dns_processor')
@@ -68,7 +68,7 @@ if get_option('tests') or get_option('fuzz')
   endif
 endif
 
-# `./build.sh` builds the product: all that is installed, and no tests. The demo waits for less.
+# `./build.sh` builds the product: everything that is installed, without tests. The demo needs fewer targets.
 demo = [hivemind, modules_so, dns_so]
 if nginx_module
   demo += ngx_hivemind

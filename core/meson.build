@@ -1,4 +1,4 @@
-# One static library a floor; `core_deps` grows as the floors do.
+# One static library for each layer, lowest layer first.
 subdir('include')
 subdir('base')
 subdir('conf')
@@ -15,5 +15,5 @@ subdir('cli')
 subdir('lite')
 subdir('embed')
 
-# What several roles share; each shared object has its own copy.
+# Code that several roles share. Each shared object has its own copy.
 shared_role_sources = files('roles/clock_check.c', 'roles/shared_secret.c')

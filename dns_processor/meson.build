@@ -87,7 +87,7 @@ dns_filters_lib = static_library('hm_dns_filters', dns_filters_sources, dependen
   include_directories: public_headers)
 dns_filters = declare_dependency(link_with: dns_filters_lib, dependencies: dns)
 
-# `hivemind dns roll` queries the system's resolver (res_query).
+# `hivemind dns rollover` queries the system's resolver (res_query).
 resolv = meson.get_compiler('c').find_library('resolv')
 
 # The dns role. subsystems.c lists its components; tests may link a different list.

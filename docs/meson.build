@@ -12,7 +12,7 @@ if get_option('b_sanitize') == 'none' and not get_option('fuzz')
 endif
 install_data('completion/hivemind.bash', rename: 'hivemind',
   install_dir: get_option('datadir') / 'bash-completion/completions')
-# Debian's zsh looks for those of packages elsewhere.
+# Debian's zsh expects the completions of packages in a different directory.
 zsh_place = 'zsh/site-functions'
 if get_option('prefix') == '/usr' and import('fs').exists('/etc/debian_version')
   zsh_place = 'zsh/vendor-completions'

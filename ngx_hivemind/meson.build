@@ -1,4 +1,4 @@
-# The half that knows nothing of nginx, tested alone.
+# The code that does not depend on nginx, and has its own unit tests.
 ngx_table_lib = static_library('hm_ngx_table',
   'load_balancer.c', 'endpoint_counts.c', 'forwarded_headers.c', 'route_builder.c', 'known_failures.c', 'table_json.c', 'table_route.c', 'router_scores.c', 'site_rules.c', 'table.c', 'table_file_format.c',
   'table_writer.c',
@@ -7,7 +7,7 @@ ngx_table = declare_dependency(link_with: ngx_table_lib, dependencies: node)
 
 subdir('https')
 
-# The node is compiled with our own warnings, and takes nothing of nginx.
+# The node is compiled with the project's warnings, and uses no nginx headers.
 nginx_node_lib = static_library('hm_ngx_node', https_node_sources, 'local_config.c', 'node_feeder.c', shared_role_sources,
   dependencies: [ngx_table, io, jansson], build_by_default: false)
 
@@ -27,7 +27,7 @@ nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h'
     meson.current_source_dir(), meson.project_version(), '"'],
   depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources, 'ngx_hivemind.h', 'ngx_hivemind_upstream.h'])
 nginx_sources += nginx_build
-# Nothing of ours is seen by nginx's other modules, and everything is found at the start.
+# Hide all symbols from nginx's other modules, and resolve all symbols at startup.
 nginx_module_link = ['-Wl,--exclude-libs,ALL', '-Wl,-z,relro,-z,now']
 
 # The input of nginx's own build (see the file `config`). It is built even if meson finds no nginx headers.
@@ -46,7 +46,7 @@ configure_file(input: 'config.vars.in', output: 'config.vars', configuration: {
 })
 
 if nginx_module
-  # nginx's handlers have arguments that not every handler wants.
+  # nginx's handler signatures have parameters that some handlers do not use.
   nginx_module_args = ['-Wno-unused-parameter', '-Wno-conversion']
   ngx_hivemind = shared_module('ngx_hivemind', nginx_sources, name_prefix: '',
     c_args: nginx_module_args, link_args: nginx_module_link, link_with: nginx_node_lib,

@@ -1,4 +1,4 @@
-# Where systemd looks: below /usr/lib for a prefix of /usr, else below the prefix.
+# systemd's directories are below /usr/lib for the prefix /usr, and otherwise below the prefix.
 units = {
   '': {
     'about': 'The Hivemind node. It reads /etc/hivemind/hivemind.yaml, which `hivemind init` writes.',
@@ -29,7 +29,7 @@ configure_file(input: 'hivemind-backup.timer', output: 'hivemind-backup.timer', 
   install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
 install_data('hivemind.sysusers.conf', rename: 'hivemind.conf',
   install_dir: get_option('prefix') / 'lib/sysusers.d')
-# The unit's place for files is the same for both prefixes below which systemd looks.
+# The unit uses the same file paths for both prefixes that systemd searches.
 if get_option('prefix') in ['/usr', '/usr/local']
   install_emptydir('/etc/hivemind')
 endif

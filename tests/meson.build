@@ -10,7 +10,7 @@
 #   full                                            full
 #
 # A test that needs the machine to itself sets `is_parallel: false`.
-fewer_rights = find_program('fewer_rights.sh') # programs of C and shell run by it; main() of cluster.py uses it for others
+fewer_rights = find_program('fewer_rights.sh') # wraps C and shell tests; main() of cluster.py applies it to Python tests
 python_test = find_program('python.sh')
 
 # The lists to which the folders of tests/ and modules/NAME/tests/ add their tests.
@@ -35,14 +35,14 @@ simulations = {}
 quick_tests = [] # programs that the quick tier needs besides the product
 plain_tests = [] # programs and libraries that the suites `plain..` need besides the product
 
-# What several tests share is compiled once.
+# Code that several tests share is compiled once.
 cmocka = dependency('cmocka', required: false)
 if cmocka.found()
   dns_fixture = declare_dependency(dependencies: [dns, ldns],
     link_with: static_library('dns_fixture', 'unit/dns/dns_fixture.c', dependencies: [dns, ldns, cmocka]))
   node_cluster = declare_dependency(dependencies: node,
     link_with: static_library('node_cluster', 'unit/node_cluster.c', dependencies: [node, cmocka]))
-  # Role dns with its node played by the test; whole, so that no function of the real node takes its place.
+  # The dns role with a simulated node. It is linked whole, so that the real node's functions are not used instead.
   dns_node = declare_dependency(dependencies: [dns_role, dns_fixture, io, state],
     link_whole: static_library('dns_node', 'unit/dns/dns_node.c', dependencies: [dns_role, dns_fixture, io, state, cmocka]))
 else

@@ -31,15 +31,15 @@ fi
 
 mkdir -p "$logs"
 rm -f "$logs"/*
-results=$logs/results # a line for each, as several are found at a time: `ok NAME: LOG`, `FAIL NAME: LOG` or `skip NAME: LOG`
+results=$logs/results # concurrent steps append a line each: `ok NAME: LOG`, `FAIL NAME: LOG` or `skip NAME: LOG`
 touch "$results"
 
-# excerpt LOG: what tells why, as far as that can be guessed; else its end.
+# excerpt LOG: prints the lines that probably explain the failure, or else the end of the log.
 excerpt() {
     local words='error|ERROR|FAIL|assert|SUMMARY|Test unit written|Traceback|imeout|TIMEOUT'
     if [[ $1 = */tidy-* ]]; then
         head -n 12 "$1"
-    elif grep -q '^Traceback' "$1"; then # a node's log may stand before it, full of errors that are expected
+    elif grep -q '^Traceback' "$1"; then # a node's log with expected errors may precede the traceback
         sed -n '/^Traceback/,/^[A-Za-z.]*\(Error\|Expired\)/p' "$1" | cut -c 1-300 | tail -n 14
     elif ! grep -E "$words" "$1" | cut -c 1-200 | head -n 12 | grep .; then
         tail -n 20 "$1"
@@ -145,7 +145,7 @@ retry_failed() {
     done <"$logs/retry"
 }
 
-# skipped: prints what was left out, by the logs of the tests that ended well: whole programs, and tests of others.
+# skipped: prints the skipped programs and test functions, from the logs of the successful tests.
 skipped() {
     local verdict rest name log
     while read -r verdict rest; do
@@ -156,8 +156,8 @@ skipped() {
     done <"$results"
 }
 
-# fuzzers: two at a time. What one finds by chance, which may be an old fault, refuses no change: `./build.sh fuzz`
-# looks for that.
+# fuzzers: runs two fuzzers at a time. The integration tier only replays the corpora, so that a random finding of an old
+# bug does not block a change. `./build.sh fuzz` searches for new inputs.
 fuzzers() {
     local source name start=$SECONDS
     for source in tests/fuzz/fuzz_*.c modules/*/tests/fuzz_*.c; do
@@ -173,20 +173,20 @@ fuzzers() {
     echo "fuzzers: $((SECONDS - start)) s"
 }
 
-# beside COMMAND..: runs it in the background. It gives way to the tests in the foreground, but not so much that it
-# stands still on a machine that does other work.
+# beside COMMAND..: runs a command in the background. Its priority is lower than the foreground tests', but high enough
+# to make progress on a busy machine.
 beside() {
-    { trap - INT && renice -n 5 "$BASHPID" >/dev/null && "$@"; } & # Ctrl-C ends it, too
+    { trap - INT && renice -n 5 "$BASHPID" >/dev/null && "$@"; } & # Ctrl-C also stops the command
 }
 
-# What the tests of the build that is shipped need: packages come from the build, and machines from Debian.
-# The tests report what is wrong with the machines.
+# Prepares the installation tests: builds the packages, and fetches Debian for the test machines. The tests report any
+# problem with these machines.
 shipped_build() {
     step "build gcc with all tests" ./build.sh build tests
     tests/python.sh tests/system/machine.py prepare >"$logs/machine.log" 2>&1
 }
 
-# rest PID: begins when that process has ended.
+# rest PID: starts after that process has exited.
 rest() {
     tail --pid="$1" -f /dev/null
     step "build clang with fuzzers" ./build.sh build fuzz

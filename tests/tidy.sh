@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# The house rules, checked: floors, banned calls, circles, format, sizes. One line a rule, exit 1
-# when one is broken. `tests/tidy.sh DIR [RULE..]` checks another tree, or only some rules.
-# tests/tidy_test.sh sees each rule red.
+# Checks the house rules: layers, banned calls, call cycles, formatting and sizes. Prints one line per rule, and exits
+# with 1 if a rule is violated. `tests/tidy.sh DIR [RULE..]` checks another tree, or only some rules. tests/tidy_test.sh
+# verifies that each rule can fail.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 exec python3 -B "$here/tidy.py" "${1:-$here/..}" "${@:2}"

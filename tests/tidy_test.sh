@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Plants one violation of each rule of tests/tidy.sh in a small clean tree and sees it caught by
-# that rule, and by no other. A rule without a violation here fails this test.
+# Plants one violation of each rule of tests/tidy.sh in a small clean tree, and checks that only this rule reports the
+# violation. A rule without a planted violation fails this test.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 tree=$(mktemp -d)
@@ -33,7 +33,7 @@ clean() {
     printf 'HM_SUBSYSTEM(%s) /* clock.c */\n' clock timer >"$tree/core/node/runtime/subsystems.def"
     printf 'struct hm_timer {\n    int at;\n};\n' >"$tree/core/node/timer_internal.h"
     printf '#include "core/node/timer_internal.h"\n\nint at = node->timer->at;\n' >"$tree/core/node/clock.c"
-    # Looks like violations, is none: words in comments and texts, members, names of its own.
+    # These only resemble violations: words in comments and strings, struct members, and local names.
     cat >"$tree/core/base/low.c" <<'END'
 /* time(), malloc() and sprintf() in a comment */
 static int open(int x)
@@ -61,7 +61,7 @@ END
 
 broken() { "$here/tidy.sh" "$tree" | awk '$1 == "FAIL" {printf "%s ", $2}' || true; }
 
-# planted RULE FILE TEXT: with TEXT at the end of FILE, RULE alone is broken.
+# planted RULE FILE TEXT: appends TEXT to FILE, and checks that only RULE fails.
 planted() {
     clean
     mkdir -p "$(dirname "$tree/$2")"

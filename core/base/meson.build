@@ -1,4 +1,4 @@
-# "core/base/release.h", in the build directory: HM_VERSION, the version that meson.build gives.
+# Generates "core/base/release.h" in the build directory. It defines HM_VERSION, the version from meson.build.
 configure_file(output: 'release.h', configuration: {'HM_VERSION': '"' + meson.project_version() + '"'})
 base_lib = static_library('hm_base',
   'arena.c', 'assert.c', 'bytes.c', 'hash.c', 'ids.c', 'ip_address.c', 'hash_index.c', 'location.c', 'memory.c', 'name_rules.c', 'random.c',

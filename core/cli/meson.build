@@ -1,7 +1,7 @@
-# Everything is found at the start: nothing is looked up, nor its tables mapped, later.
+# Resolve all symbols at startup, so that no lookup has to map symbol tables later.
 hivemind_link = ['-Wl,-z,now']
 if get_option('b_sanitize') != 'none'
-  # At a fixed address: else each start relocates the 4 MiB in which UBSan describes its checks.
+  # Link at a fixed address. Otherwise every start relocates 4 MiB of UBSan metadata.
   hivemind_link += '-no-pie'
   # A second shared runtime takes a quarter of the time of a command.
   hivemind_link += meson.get_compiler('c').get_id() == 'gcc' ? ['-static-libubsan'] : []
@@ -52,7 +52,7 @@ cli_files = files(
   'status.c',
   'version.c',
 )
-# The program. Modules find the node's functions in it, so the floors below are in it as a whole.
+# The program. Modules resolve the node's functions in the program, so the lower layers are linked whole.
 hivemind = executable('hivemind', cli_files,
   include_directories: [root, public_headers],
   link_whole: [base_lib, wire_lib, engine_lib, log_lib, state_lib, show_lib, conf_lib, node_lib, io_lib, machine_lib],

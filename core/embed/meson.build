@@ -1,5 +1,5 @@
-# libhivemind: a replicated log for other programs. What it exports is in export.map; the archive is
-# one object that hides all the rest.
+# libhivemind: a replicated log for other programs. export.map lists the exported symbols. The static archive is a
+# single object that hides all other symbols.
 embed_lib = static_library('hm_embed',
   'client_requests.c', 'leader_requests.c', 'frames.c', 'event_loop.c', 'name_registry.c', 'participant_lifecycle.c', 'entry_delivery.c', 'server.c',
   include_directories: [root, public_headers], dependencies: [names, sodium, uv])

@@ -1,5 +1,5 @@
-# The announcer for devices and containers: static, small, on its own copy of the few files that it
-# needs, so that what is not called stays out. With sanitizers it is linked as everything else is.
+# The lite client for devices and containers: a small static program. It compiles its own copy of the few files that it
+# needs, so that unused code is omitted. With sanitizers, it is linked like the other programs.
 lite_sources = files('lease.c', 'address_monitor.c', 'lookup.c', 'options.c', 'main.c',
   '../base/arena.c', '../base/assert.c', '../base/bytes.c', '../base/hash.c',
   '../base/ids.c', '../base/ip_address.c', '../base/time_format.c', '../base/name_rules.c', '../base/hash_index.c', '../base/memory.c', '../base/random.c',
@@ -10,9 +10,9 @@ lite_sources = files('lease.c', 'address_monitor.c', 'lookup.c', 'options.c', 'm
 lite_link = ['-Wl,--gc-sections']
 lite_static = get_option('b_sanitize') == 'none' and not get_option('fuzz')
 if lite_static
-  # The linker warns of getaddrinfo and its like in a static program: lookup.c keeps to the sources of
-  # names that are part of libc. Do not silence it with --no-warnings, which hides undefined functions,
-  # too, and gives a program that crashes where it calls one.
+  # The linker warns about getaddrinfo and similar functions in a static program, but lookup.c uses only the name
+  # sources that are built into libc. Do not use --no-warnings: that option also hides undefined functions, and the
+  # program would crash when it calls such a function.
   lite_link += ['-static', '-s']
 endif
 lite = executable('hivemind-lite', lite_sources, include_directories: root,

@@ -1,14 +1,15 @@
 #!/bin/sh
-# backup save: what hivemind-backup.service does each day on control nodes. It leaves in /var/backups/hivemind the control
-# plane (control.backup, and one for each day of the week) with the root key (root.key), the rows of all datasets
-# (store/), and the packages that a bare machine needs first; $COPY_TO gets all of it, too: a directory, or HOST:DIRECTORY by ssh.
-# backup now: the same for `hivemind backup`. It reads COPY_TO from the environment file of the service, and reports success.
-# backup rows DIR: `hivemind init --restore DIR` ends with this. Datasets whose nodes are all gone begin anew with their rows.
-# Only then do backups begin: until then they would lack rows.
+# backup save: the daily backup that hivemind-backup.service runs on control nodes. It writes to /var/backups/hivemind
+# the control plane (control.backup, and a file for each weekday), the root key (root.key), the rows of all datasets
+# (store/), and the packages for a new machine. It also copies everything to $COPY_TO: a directory, or HOST:DIRECTORY
+# over ssh.
+# backup now: the same for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
+# backup rows DIR: the last step of a restore from DIR. Recreates the datasets that have lost all their nodes, and
+# imports their rows. Backups start only after this step, because earlier backups would lack these rows.
 set -eu
 umask 077
 here=/var/backups/hivemind
-reserve=1048576 # KiB that rows leave free on the disk, which may be that of the control plane's log
+reserve=1048576 # KiB to keep free, because the control plane's log may be on the same disk
 
 fail() {
     echo "$1" >&2
@@ -18,16 +19,16 @@ fail() {
 
 has_store() { hivemind role list | grep -q '^store '; }
 
-# How much may still be written here.
+# Prints the space that the backup may still use.
 room() { df --output=avail "$here" | awk -v kept=$reserve 'END { print ($1 > kept ? $1 - kept : 0) "K" }'; }
 
-# What a backup says of itself: the cluster's id, and the node that made it. Both become part of commands, and the node is not root.
+# Reads a backup's cluster ID and source node. Both are used in commands, and come from a node that is not root.
 about() { hivemind control backup --check "$1" 2>/dev/null | sed -n "s/^complete backup of cluster \([0-9a-f]*\).*/\1/p; s/^  created .*, on \([A-Za-z0-9-]*\).*/\1/p"; }
 
-# A log that was begun anew has index 0.
+# A recreated log has index 0.
 has_names() { hivemind control backup --check "$1" 2>/dev/null | grep -qE '^role\.names +[0-9]+ +[1-9]'; }
 
-# The backup of an earlier cluster of this machine stays, beside that of the present one.
+# Keeps the backup of this machine's previous cluster in addition to the current cluster's backup.
 save_control() {
     new=$here/control.new
     why=$(timeout 1h hivemind control backup "$new" 2>&1) || fail "backup failed: $why"
@@ -40,7 +41,7 @@ save_control() {
         mkdir -p "$here/store"
         mv "$here-$before/control.new" "$new"
     fi
-    if has_names "$here/control.backup" && ! has_names "$new"; then # their machines are gone: this one stays
+    if has_names "$here/control.backup" && ! has_names "$new"; then # the names nodes are lost: keep the previous backup
         ln -f "$here/control.backup" "$here/control-names.backup"
     fi
     mv "$new" "$here/control.backup"
@@ -57,16 +58,18 @@ save_key() {
 
 size() { stat -c %s "$1" 2>/dev/null || echo 0; }
 
-# The only replica begins empty when its disk has failed or is not mounted: rows of a dump that is more than twice as large stay.
+# A sole replica starts empty if its disk has failed or is not mounted. Keep a previous dump that is more than twice as
+# large.
 keep_larger() {
     if [ "$(size "$1")" -gt $((2 * $(size "$2"))) ] && [ "$(size "$1")" -gt "$(size "$here/store/before/${1##*/}")" ]; then
         mkdir -p "$here/store/before"
-        touch "$1" # its week begins now: it may be older, if the replica was away
+        touch "$1" # restart its retention week; the file may be older if the replica was offline
         mv "$1" "$here/store/before"
     fi
 }
 
-# Any machine may say that it has role store, name datasets, and send rows for ever: the copy follows after six hours at most.
+# Any node can claim the store role, list datasets and send rows indefinitely, so the copy starts after at most six
+# hours.
 save_rows() {
     all=$(hivemind role list) || fail "cannot back up datasets: \`hivemind role list\` failed"
     echo "$all" | grep -q '^store ' || return 0
@@ -77,7 +80,7 @@ save_rows() {
         new=$here/store/$dataset.new
         [ ! -e "$here/rows-of-$dataset" ] || { lost="$lost $dataset" && continue; }
         left=$(((end - $(date +%s)) / 2))
-        [ "$left" -gt 0 ] || left=1 # `timeout 0` has no end
+        [ "$left" -gt 0 ] || left=1 # `timeout 0` disables the timeout
         touch "$here/failed.new" || fail "cannot back up dataset $dataset: cannot create a file in $here"
         { timeout "$left" hivemind store export "$dataset" && rm "$here/failed.new"; } | gzip -1 | head -c "$(room)" >"$new"
         if [ ! -e "$here/failed.new" ] && gzip -t "$new" 2>/dev/null; then
@@ -89,10 +92,10 @@ save_rows() {
         fi
     done
     [ -z "$lost" ] || fail "cannot back up these datasets:$lost. Either no replica responds, a restore is incomplete (repeat \`hivemind init --restore ..\`), or $here has less than 1 GiB free"
-    find "$here/store" -name '*.gz' -mtime +7 -delete # of datasets that were dropped
+    find "$here/store" -name '*.gz' -mtime +7 -delete # dumps of dropped datasets
 }
 
-# The repository of this machine (docs/how-to/apt-repository.md), else the packages as apt finds them.
+# Uses this machine's repository (docs/how-to/apt-repository.md) if it exists, otherwise apt's sources.
 save_packages() {
     mkdir "$here/packages.new"
     if [ -d /srv/packages ]; then
@@ -110,7 +113,7 @@ save_packages() {
     mv "$here/packages.new" "$here/packages"
 }
 
-# there COMMAND: runs it at the place of the copies. A server or a disk may say nothing.
+# there COMMAND: runs the command at the copy destination. A server or a disk may hang.
 there() {
     case $COPY_TO in
     *:*) timeout -k 10 6h ssh -o BatchMode=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 "${COPY_TO%%:*}" "cd ${COPY_TO#*:} || exit; $1" ;;
@@ -118,15 +121,16 @@ there() {
     esac
 }
 
-# A copy takes the place of the last one when it is whole. File `id` gets a line for each copy. A copy whose last line is not
-# here stays under another name: another machine made it, in whose place this one is, or this one before it was set back to an
-# image. File `copied` names the place, and its time is that of the last copy there. A place on a disk of this system may be a
-# mount point without its disk: that copy does not count. The place may refuse hard links (exFAT) and owners (NFS).
+# A complete copy replaces the previous copy. The file `id` gains a line for each copy. If the last line at the
+# destination is unknown here, that copy is kept under another name: it comes from a machine that this machine replaced,
+# or from this machine before a rollback to a snapshot. The file `copied` contains the destination, and has the time of
+# the last copy. A destination on a system disk may be an unmounted mount point, so such a copy is not considered valid.
+# The destination may not support hard links (exFAT) or owners (NFS).
 copy() {
     case $COPY_TO in *[!A-Za-z0-9@:._/-]*) fail "invalid COPY_TO=$COPY_TO: use only letters, digits and the characters @:._/-" ;; esac
     name=hivemind-$(about "$here/control.backup" | tac | xargs | tr ' ' -)
     seen=:
-    case $COPY_TO in *:*) move=mv ;; *) move='mv -T' ;; esac # root follows no link there; the mv of a server may lack the option
+    case $COPY_TO in *:*) move=mv ;; *) move='mv -T' ;; esac # -T keeps root from following a link; a server's mv may lack the option
     if grep -qsxF "$COPY_TO" "$here/copied"; then
         seen="if [ ! -d $name ]; then echo 'the previous copy is missing. Check that the destination is mounted. If the copy was deleted on purpose, run there: mkdir $name' >&2; exit 1; fi"
     fi
@@ -147,7 +151,7 @@ copy() {
     fi
 }
 
-# The same command goes on after an interruption: what was begun is in a file, or has no rows yet.
+# The command can be repeated after an interruption: a started dataset is recorded in a file, or has no rows yet.
 restore_rows() {
     dir=$1
     [ -d "$dir" ] || dir=$(dirname "$dir")
@@ -155,14 +159,14 @@ restore_rows() {
         [ -e "$file" ] || break
         dataset=$(basename "$file" .gz)
         begun=$here/rows-of-$dataset
-        seconds=60 # until then the cluster knows who is gone
+        seconds=60 # enough time for the cluster to detect the lost nodes
         until [ -e "$begun" ] || why=$(hivemind store create "$dataset" 2>&1 >/dev/null); do
             has_store || fail "cannot restore datasets: no machine has the store role. Run \`hivemind role add store\`, then repeat this command."
             rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null) || rows=unknown
             case $rows in
             '[]') break ;;
             unknown) ;;
-            *) continue 2 ;; # it lives
+            *) continue 2 ;; # the dataset is still available
             esac
             case $why in *"replicas are offline"*) hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true ;; esac
             seconds=$((seconds - 1))
@@ -172,30 +176,30 @@ restore_rows() {
         touch "$begun"
         gzip -dc "$file" | hivemind store import "$dataset" >/dev/null || fail "dataset $dataset was only partly restored. Repeat this command."
         rm "$begun"
-        echo "  restored dataset $dataset from the backup of $(date -r "$file" '+%F %R')" || true # others follow
+        echo "  restored dataset $dataset from the backup of $(date -r "$file" '+%F %R')" || true # continue with the other datasets
     done
 }
 
-# Other nodes may run on this machine, too: the one that has the control plane's log is asked.
-for HIVEMIND_SOCKET in /run/hivemind/*.sock ''; do # none: the command says what keeps it from running
+# Several nodes may run on this machine. Use the node that has the control plane's log.
+for HIVEMIND_SOCKET in /run/hivemind/*.sock ''; do # no socket: the command reports why the node is not running
     export HIVEMIND_SOCKET
     if hivemind control status --local >/dev/null 2>&1; then break; fi
 done
 mkdir -p "$here/store"
-exec 9>"$here.lock" # two at once would take each other's files; any user could lock a directory
+exec 9>"$here.lock" # concurrent runs would share files; any user could lock a directory
 flock -w 60 9 || fail "another backup or restore is running on this machine. To stop a backup, run \`systemctl stop hivemind-backup\`."
 if [ "$1" = rows ]; then
     restore_rows "$2"
-    systemctl enable --quiet --now hivemind-backup.timer 2>/dev/null || true # who wants none masks it
+    systemctl enable --quiet --now hivemind-backup.timer 2>/dev/null || true # mask the timer to disable backups
     exit
 fi
 if [ "$1" = now ] && [ -e /etc/hivemind/backup.conf ]; then
     COPY_TO=$(sed -n 's/^[[:space:]]*COPY_TO[[:space:]]*=//p' /etc/hivemind/backup.conf | tail -n 1 | xargs)
 fi
-rm -rf "$here"/*.new* "$here"/store/*.new # of a backup that was interrupted
+rm -rf "$here"/*.new* "$here"/store/*.new # left by an interrupted backup
 save_control
 save_key
-code=0 # what is there is copied, too, when the rest is not
+code=0 # a partial backup is copied, too
 (save_packages) || code=1
 (save_rows) || code=1
 if [ -n "${COPY_TO:-}" ]; then copy; else rm -f "$here/copied"; fi

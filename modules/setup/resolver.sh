@@ -1,8 +1,9 @@
 #!/bin/sh
-# A resolver on this machine (systemd-resolved, dnsmasq or unbound) forwards the cluster's zones to the node, by a file that
-# `hivemind init` or `hivemind join` wrote. While there is no node, each look-up of such a name would wait for it, for up to 20 s.
-# `resolver aside` renames the file, when the node leaves or its package is removed; `resolver back` undoes that when a node
-# starts again. The resolvers read no file whose name ends with ~.
+# A local resolver (systemd-resolved, dnsmasq or unbound) forwards the cluster's zones to the node, as configured in a
+# file from `hivemind init` or `hivemind join`. Without a running node, each lookup in these zones would wait for up to
+# 20 s.
+# `resolver aside` disables the file when the node leaves or its package is removed, by appending ~ to the name.
+# Resolvers ignore such files. `resolver back` enables the file when a node starts again.
 set -u
 for place in systemd-resolved:/etc/systemd/resolved.conf.d dnsmasq:/etc/dnsmasq.d \
     NetworkManager:/etc/NetworkManager/dnsmasq.d unbound:/etc/unbound/unbound.conf.d; do

@@ -1,6 +1,6 @@
 #!/bin/sh
-# `hivemind role list`, `role add ROLE..` and `role remove ROLE..`. Added roles stand in a file of their own beside the
-# configuration, since lists in several files add up. `role rights` is for `hivemind init` and `hivemind join`.
+# `hivemind role list`, `role add ROLE..` and `role remove ROLE..`. Added roles are stored in a separate configuration
+# file, because lists from several files are merged. `role rights` is for `hivemind init` and `hivemind join`.
 set -eu
 verb=$1
 shift
@@ -8,7 +8,7 @@ file=/etc/hivemind/conf.d/roles.yaml
 [ ! -d /etc/hivemind/hivemind.d ] || file=/etc/hivemind/hivemind.d/roles.yaml # the node does not read conf.d then
 rights=/etc/systemd/system/hivemind.service.d/vip.conf
 
-# Also when nobody reads on what this prints, it ends its work.
+# Finish the work even if the reader of the output has exited.
 echo() { command echo "$@" 2>/dev/null || true; }
 
 fail() {
@@ -20,10 +20,10 @@ fail() {
 added() { echo "$HIVEMIND_ROLES" | grep -F " $file:" | cut -d' ' -f1 | xargs; }
 place() { echo "$HIVEMIND_ROLES" | awk -v role="$1" -v own=" $file:" '$1 == role && !index($0, own) { sub(/^[^ ]* /, ""); print; exit }'; }
 
-# Does the machine have this role from now on, by whichever file?
+# Succeeds if any configuration file gives the machine this role after the change.
 has() { [ -n "$(place "$1")" ] || echo " $after " | grep -qF " $1 "; }
 
-put() { # put FILE: writes standard input there, or leaves what was there: the disk may be full
+put() { # put FILE: replaces FILE with standard input, or leaves FILE unchanged if the disk is full
     mkdir -p "${1%/*}"
     if ! { cat >"$1.new" && sync "$1.new" && mv "$1.new" "$1"; }; then
         rm -f "$1.new"
@@ -31,7 +31,7 @@ put() { # put FILE: writes standard input there, or leaves what was there: the d
     fi
 }
 
-write() { # write ROLE..: the file of added roles; without any it goes
+write() { # write ROLE..: writes the file of added roles, or deletes it if there are no roles
     if [ $# -gt 0 ]; then
         printf '# Written by `hivemind role`.\nroles: [%s]\n' "$(echo "$*" | sed 's/ /, /g')" | put "$file"
     else
@@ -39,14 +39,14 @@ write() { # write ROLE..: the file of added roles; without any it goes
     fi
 }
 
-# The file gets its time back, too: `doctor` takes a newer one for a change that waits for a reload.
+# Also restore the modification time, because `doctor` reports a newer file as a pending reload.
 take_back() {
     # shellcheck disable=SC2086 # words
     write $before
     [ -z "$written" ] || touch -c -d "$written" "$file"
 }
 
-# Role vip sets addresses and sends ARP. A file that a person has written stays as it is.
+# The vip role needs capabilities to assign addresses and send ARP. A file that the operator wrote is not changed.
 give_rights() {
     [ -d /run/systemd/system ] || return 0
     if [ ! -e "$rights" ]; then
@@ -58,13 +58,13 @@ give_rights() {
 
 voters() { hivemind control status 2>/dev/null | awk '$3 == "yes" { print $1 }'; }
 
-# A restart takes one voter away for a moment: all others are to take part.
+# A restart briefly removes one voter, so all other voters must be available.
 await_voters() {
     for second in $(seq 60); do
         code=0
         status=$(hivemind control status 2>/dev/null) || code=$?
         silent=$(echo "$status" | awk '$3 == "yes" && $4 == "unreachable" { print "the unreachable voter " $1; exit }')
-        [ "$code" != 5 ] || silent="a majority of the control nodes" # nobody knows then who is silent
+        [ "$code" != 5 ] || silent="a majority of the control nodes" # without a quorum, the unresponsive nodes are unknown
         [ -n "$silent" ] || return 0
         [ "$second" -gt 1 ] || echo "  waiting for $silent"
         sleep 1
@@ -72,26 +72,26 @@ await_voters() {
     return 1
 }
 
-# What a role such as names keeps has voters of its own: another one that has it takes this machine's vote.
+# The log of a role such as names has its own voters. Another node with the role replaces this machine as a voter.
 hand_over() {
     carriers=$(hivemind log members "role.$1" 2>/dev/null | awk '$3 ~ /voter|learner/ { print $1 }')
     if [ "$verb" = add ] || ! echo "$carriers" | grep -qxF "${own:-?}" || [ "$carriers" = "$own" ]; then return; fi
     hivemind log remove "role.$1" "$own" >/dev/null || { take_back && exit 1; }
     end=$(($(date +%s) + 10))
     while members= && [ "$(date +%s)" -lt "$end" ]; do
-        # Its new voters may be about to choose a leader.
+        # The new voters may still be electing a leader.
         if members=$(hivemind log members "role.$1" --timeout=2s 2>/dev/null) && ! echo "$members" | grep "^$own " | grep -q voter; then break; fi
         sleep 0.2
     done
     [ -n "$members" ] || take_back
-    if ! hivemind log add "role.$1" "$own" >/dev/null; then # for the day when it has the role again
+    if ! hivemind log add "role.$1" "$own" >/dev/null; then # in case the machine gets the role again
         [ -n "$members" ] || fail "cannot remove role $1 from this machine. To restore its membership in the role's log, run: hivemind log add role.$1 $own"
     fi
     [ -z "$members" ] || return 0
     fail "nothing was changed: no other machine has a complete copy of the data of role $1. Start $(echo "$carriers" | grep -vxF "$own" | xargs), then repeat this command."
 }
 
-# Prints what the node waits for, if that is `hivemind allow`.
+# Prints the node's status if the node is waiting for `hivemind allow`.
 waits() { hivemind status 2>/dev/null | head -n 1 | grep -F 'hivemind allow '; }
 
 restart() {
@@ -99,11 +99,11 @@ restart() {
         echo "systemd is not running: restart the node manually to apply the change"
         return
     fi
-    systemctl daemon-reload # always: an earlier run may have been cut off before it
+    systemctl daemon-reload # always, because an earlier run may have been interrupted
     systemctl restart hivemind
     for second in $(seq 30); do
         if hivemind status >/dev/null 2>&1; then break; fi
-        if [ "$second" -gt 1 ] && waits; then return; fi # in its first second it may not know what is allowed
+        if [ "$second" -gt 1 ] && waits; then return; fi # in the first second, the node may lack its authorization
         sleep 1
     done
     echo "restarted the node: $(hivemind status | head -1)"
@@ -137,11 +137,11 @@ case "$verb $* " in add*" nginx "*) fail "cannot add the nginx role here, becaus
 ! grep -qsvE '^(#|roles: \[)' "$file" ||
     fail "$file was edited by hand, and this command would overwrite it. Move your settings to another file in the same directory, then repeat this command."
 own=$(hivemind control status --local --format json 2>/dev/null | sed -n 's/.*"reported_by": "\(.*\)".*/\1/p')
-voters=$(voters) # if this machine is one, else empty
+voters=$(voters) # empty unless this machine is a voter
 echo "$voters" | grep -qxF "${own:-?}" || voters=
 before=$(added)
 written=$(stat -c %y "$file" 2>/dev/null) || true
-# The roles are not all known if a file before this one cannot be read.
+# The list of roles is incomplete if an earlier configuration file cannot be read.
 [ -n "$before" ] || ! grep -qs '^roles: [^#]*[a-z]' "$file" || fail "nothing was changed: $(hivemind check-config 2>&1)"
 after=$before
 for role; do
@@ -171,7 +171,7 @@ active,*"require a restart"*) ;;
 active,*", $before") [ "$verb" = add ] || fail "this machine does not have role $*. Run \`hivemind role list\` to see which machines do."
     waits || echo "nothing to change"
     exit ;;
-esac # a node that does not answer is restarted, too
+esac # an unresponsive node is also restarted
 if [ -n "$voters" ] && ! await_voters; then
     take_back
     fail "nothing was changed: without $silent, the control plane would have no quorum while this node restarts. Run \`hivemind doctor\` to see which node to start or replace first."

@@ -1,20 +1,24 @@
-# Orders a certificate for certificate_orders.c, with Debian's uacme. The variable KEY has the private key of the ACME account, and the
-# environment the directory DIR, in memory, SITE, URL, what the authority wants of a new account (EAB), the kind of PROOF, and the certificate that the site HAS, if that is not due yet. The
-# file `result` gets the certificate and its key, or the authority's last words; or `silence` says why this machine does not reach the
-# authority. uacme itself would wait for ever for a silent one. A machine's restart leaves directories behind.
+# Obtains a certificate with Debian's uacme, for certificate_orders.c. The variable KEY contains the ACME account's
+# private key. The environment provides DIR (a directory in memory), SITE, the CA's URL, EAB (external account binding),
+# PROOF (the challenge type) and HAS (the current certificate, unless it is due for renewal).
+# The file `result` receives the certificate and its key, or the CA's last error. If the CA is unreachable, the file
+# `silence` receives the reason instead; uacme itself would wait indefinitely. A reboot can leave stale directories.
 #
-# With a certificate uacme orders another one only if the authority wants that (RFC 9773), and `result` stays empty otherwise.
+# If a certificate exists, uacme renews it only when the CA requests that (RFC 9773). Otherwise `result` stays empty.
 #
-# Behind the account's key, which takes five lines, KEY may have those of former accounts that a revoked machine knows. An order that replaces
-# an EXPOSED certificate ends them, as the authority would go on giving them certificates for names that they have proved.
+# After the account key (five lines), KEY may contain the keys of former accounts that a revoked node knows. An order
+# that replaces an EXPOSED certificate deactivates these accounts, because the CA would continue to issue certificates
+# to them for validated names.
 umask 077
-# Any nginx may have named the authority, which names further URLs: a proxy that fails keeps libcurl to HTTP, since gopher sends any bytes.
+# Any nginx node may have chosen the CA, and the CA supplies further URLs. A failing proxy restricts libcurl to HTTP,
+# because protocols such as gopher can send arbitrary bytes.
 for scheme in gopher gophers dict telnet ftp ftps tftp smtp smtps imap imaps pop3 pop3s ldap ldaps mqtt rtsp smb smbs scp sftp; do export "${scheme}_proxy=none://x"; done
 cd "$DIR" && mkdir private && printf '%s\n' "$KEY" | sed 5q >private/key.pem || exit 1
 find "${DIR%/*}" -maxdepth 1 -name 'hivemind-acme-*' -mmin +9 -exec rm -rf {} +
 
-# uacme's hook is the shell, as no file here may be executable. It gets METHOD TYPE NAME TOKEN TEXT, and runs the file of that method, which
-# writes "NAME TEXT" to the file `proof`, and waits for a line in `proved`: "ok", or why the authority would not see the text.
+# uacme's hook is the shell, because files in this directory may not be executable. The hook receives METHOD TYPE NAME
+# TOKEN TEXT, and runs the file named METHOD. That file writes "NAME TEXT" to `proof`, and waits for a line in `proved`:
+# "ok", or the reason why the CA would not see the challenge response.
 cat >begin <<'END'
 [ "$1" = "$PROOF" ] || exit 1
 printf '%s' "$2 $4" >name && mv name proof
@@ -24,19 +28,19 @@ END
 : >done
 : >failed
 
-# In the foreground: the node that ends kills the whole process group.
+# Run in the foreground, because the node kills the whole process group when it exits.
 act() { timeout --foreground "$1" "${UACME:-/usr/bin/uacme}" -y -t EC -d 1 -h /bin/sh -c . -a "$URL" "$2" ${3:+"$3"} ${4:+"$4"} 2>said; }
 ask() { act 30 "$@" new || grep -q 'already exists' said; }
-register() { ask "$@" || { grep -q 'failed to create account' said && ask "$@"; }; } # another nginx may do the same just now
+register() { ask "$@" || { grep -q 'failed to create account' said && ask "$@"; }; } # another nginx node may register concurrently
 end_account() { printf '%s\n' "$KEY" | sed -n "$1p" >private/key.pem && grep -q BEGIN private/key.pem && act 10 deactivate; }
 name=${SITE#[*].}
 to=result
-# All users of this machine can read what uacme has as an argument: only an authority that asks for EAB just now gets it.
+# All local users can read uacme's arguments, so pass EAB only if the CA has just requested it.
 if register || { [ "$EAB" ] && grep -qi external said && register -e "$EAB"; }; then
     [ ! "$EXPOSED" ] || (mkdir -p _former/private && cd _former && for lines in 6,10 11,15 16,20; do end_account $lines; done)
     [ ! "$HAS" ] || { mkdir "$name" && echo "$HAS" >"$name/cert.pem"; }
     act 120 -- issue "$SITE" && cat "$name/cert.pem" "private/$name/key.pem" >said
-    [ $? = 1 ] && [ "$HAS" ] && : >said # it is not due
+    [ $? = 1 ] && [ "$HAS" ] && : >said # renewal is not due
 else
     to=silence
 fi

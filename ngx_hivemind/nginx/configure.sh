@@ -8,9 +8,9 @@ work=$out/configure
 rm -rf "$work"
 mkdir -p "$work/tree"
 
-# configure writes into its directory: it gets one of links to run in. An option set that names
-# the same libraries as the installed nginx gives the signature that it wants. In a checkout of
-# nginx's repository configure is in auto/.
+# configure writes into its own directory, so it runs in a directory of links. Options that select the same libraries as
+# the installed nginx give the module the required signature. In a checkout of nginx's repository, configure is in
+# auto/.
 configure=$src/configure
 [ -e "$configure" ] || configure=$src/auto/configure
 ln -s "$src"/{auto,src} "$work/tree"

@@ -1,6 +1,6 @@
-# The nginx that the module is made for. Its configure takes several seconds and uses one core, so it
-# is the first step of a build: everything else is compiled beside it.
-# What instrumented code there is cannot be loaded into a plain nginx, so those builds do without.
+# The nginx version that the module is built for. Its configure script takes several seconds on one core, so it starts
+# first and runs in parallel with the compilation. A plain nginx cannot load instrumented code, so instrumented builds
+# omit the module.
 nginx_src = get_option('nginx_src')
 if nginx_src == ''
   nginx_src = '/usr/share/nginx/src'

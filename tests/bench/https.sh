@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# https.sh: from the announcement of a site to its page over HTTPS on five nginx, whose certificate the cluster
-# orders from pebble; see https.py. As root, for a mount of its own.
+# https.sh: measures the time from announcing a site until five nginx instances serve it over HTTPS, with a certificate
+# from pebble; see https.py. Requires root, for a mount namespace.
 # packages: curl nginx openssl pebble uacme
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -1,4 +1,4 @@
-# Programs that measure, built so that they stay whole; no test runs them.
+# Benchmark programs. No test runs them, but they are built so that they keep compiling.
 benches = [
   executable('dns_hotpath', 'dns_hotpath.c', 'dns_services.c', dependencies: [dns_filters]),
   executable('dns_serve', 'dns_serve.c', 'dns_services.c', dependencies: [dns_filters, io]),

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# nginx_cost.sh: instructions that a request takes in nginx's worker, by the cluster's upstreams beside
-# static servers, counted and so the same on a busy machine; see nginx_cost.py.
+# nginx_cost.sh: counts the instructions per request in an nginx worker, for cluster upstreams and for static servers;
+# see nginx_cost.py. Instruction counts do not depend on the machine's load.
 # packages: valgrind apache2-utils
 set -euo pipefail
 cd "$(dirname "$0")/../.."

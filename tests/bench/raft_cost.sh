@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# raft_cost.sh: instructions per committed entry of the Raft engine and its journal, counted and so
-# the same on a busy machine. The difference of two runs leaves the beginning out.
+# raft_cost.sh: counts the instructions per committed entry in the Raft engine and its journal. Instruction counts do
+# not depend on the machine's load. Subtracting two runs excludes the startup cost.
 # packages: valgrind
 set -euo pipefail
 cd "$(dirname "$0")/../.."

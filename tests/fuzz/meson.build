@@ -5,7 +5,7 @@ fuzz_deps = [ldns, cmocka, jansson, resolv, base, wire, wire_random, engine, sta
 fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),
   'lite': files('../../core/lite/lease.c'),
-  'commands': [cli_files, module_sources.get('names', [])], # the whole program, but for the name of its main()
+  'commands': [cli_files, module_sources.get('names', [])], # the whole program, with main() renamed
 }
 foreach source : run_command('sh', '-c', 'ls fuzz_*.c', check: true).stdout().split()
   name = source.substring(5, -2)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# run.sh NAME SECONDS: runs a built fuzzer from its corpus on (NAME.tar), with the words of NAME.dict if there are any. What it
-# finds new stays in build-fuzz/found/NAME; an input that breaks it is written to build-fuzz/NAME-crash-* or -timeout-*.
-# 0 SECONDS: it tries the corpus only, which is the same on every machine.
+# run.sh NAME SECONDS: runs a built fuzzer on its corpus (NAME.tar), with the dictionary NAME.dict if that exists. New
+# inputs are saved in build-fuzz/found/NAME, and failing inputs as build-fuzz/NAME-crash-* or -timeout-*. With 0 SECONDS
+# the fuzzer only replays the corpus, which is deterministic.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 name=$1
@@ -20,9 +20,9 @@ else
     mkdir -p "$found"
     arguments+=("-max_total_time=$seconds" "$found" "$corpus")
 fi
-# Less memory that was freed is kept from use: that costs as much as a short run itself.
+# Reduce ASan's quarantine of freed memory, which would cost as much as a short run itself.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-quarantine_size_mb=16}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
-# An input that hangs is found by -timeout. This deadline is for a fuzzer that hangs itself, so it is far away: beside other
-# tests the largest corpus takes ten times its 6 s.
+# -timeout detects an input that hangs. This deadline is for a hang in the fuzzer itself. It is generous, because the
+# largest corpus takes ten times its usual 6 s while other tests run.
 timeout -k 5 $((seconds + 900)) "build-fuzz/tests/fuzz/fuzz_$name" "${arguments[@]}" </dev/null

@@ -1,5 +1,5 @@
-# Transcripts: raft_NAME.txt is run by raft_scenario and must say what happens, to the letter.
-# `build/tests/scenario/raft_scenario --rewrite FILE` makes it so; read the difference before it lands.
+# Transcripts: raft_scenario runs raft_NAME.txt, and the output must match the file exactly.
+# `build/tests/scenario/raft_scenario --rewrite FILE` updates the file; review the difference before you commit it.
 raft_scenario = executable('raft_scenario', 'raft_scenario.c', dependencies: engine)
 quick_tests += raft_scenario
 raft_scenarios = ['election', 'replication', 'conflict', 'figure_8', 'snapshot', 'membership',

@@ -21,7 +21,7 @@ endforeach
 configure_file(output: 'suite_list.h', configuration: {'SIM_SUITE_LIST': ' '.join(suite_list)})
 sim_link = '-Wl,--wrap=crypto_sign_verify_detached' # see signature_cache.c
 sim = executable('sim', sim_sources, link_args: sim_link, dependencies: [node, sim_deps])
-# How many seeds: a few under sanitizers, most without, all that a night is good for.
+# The number of seeds: a few with sanitizers, more without sanitizers, and the most in the full tier.
 foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500', '100000'],
     'cluster': ['6', '25', '500'], 'churn': ['1', '6', '300'],
     'lost': ['2', '15', '300'], 'lite': ['3', '20', '400'],
@@ -46,7 +46,7 @@ foreach row : module_runs
   test('sim_' + row[0], sim, args: row[1], suite: row[2])
 endforeach
 
-# Membership alone, of many.
+# Membership only, in large clusters.
 scale_sources = files('scale.c', 'scale_check.c', 'scale_main.c', 'scale_events.c')
 scale = executable('scale', scale_sources, dependencies: [state, engine])
 quick_tests += [sim, scale]
@@ -61,8 +61,8 @@ foreach experiment, nodes : {'law': '100000', 'flips': '10000', 'loss': '10000',
     timeout: 1800)
 endforeach
 
-# The engines and the node once more, with their planted bugs: enough to compile that the builds with
-# sanitizers, which do not run it, go without.
+# A second build of the engines and the node, with planted bugs. Builds with sanitizers do not run it, and omit it to
+# save compile time.
 if get_option('b_sanitize') != 'none'
   subdir_done()
 endif

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# examples.sh HIVEMIND FOLDER: every example configuration is one.
-# examples.sh HIVEMIND NGINX_CONF MODULE: so is that of nginx, as nginx itself finds, with its places
-# moved to where a test may write. For a page of the manual, its first nginx block is tested.
+# examples.sh HIVEMIND FOLDER: checks that every example configuration is valid.
+# examples.sh HIVEMIND NGINX_CONF MODULE: checks the nginx example with nginx itself, after redirecting its paths to a
+# writable directory. For a page of the manual, the first nginx block is checked.
 set -euo pipefail
 export PATH=$PATH:/usr/sbin
 export ASAN_OPTIONS=intercept_tls_get_addr=0 # as in cluster.py

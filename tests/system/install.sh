@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# install.sh BUILD: what is installed is whole: the binary finds its modules, the unit is sound.
+# install.sh BUILD: checks that an installation is complete: the program finds its modules, and the unit is valid.
 set -euo pipefail
 build=$(realpath "$1")
 place=$(mktemp -d)
@@ -12,7 +12,7 @@ for file in bin/hivemind bin/hivemind-lite lib/hivemind/modules/{auth,control,dn
     share/man/man5/hivemind.yaml.5 share/hivemind/help/{how-to/networking,reference/cli}.md share/bash-completion/completions/hivemind; do
     [ -f "$root/$file" ] || { echo "not installed: $file"; exit 1; }
 done
-# Where the unit wants its files, and README.md puts the key.
+# The paths that the unit expects, and where README.md puts the key.
 if [[ $root =~ ^$place/usr(/local)?$ && ! -d $place/etc/hivemind ]]; then
     echo "not installed: /etc/hivemind"
     exit 1
@@ -21,13 +21,13 @@ fi
 sed "s|/etc/hivemind/|$place/keys/|" "$root/share/doc/hivemind/conf.examples/all-in-one.yaml" >"$place/example.yaml"
 HIVEMIND_MODULES=$root/lib/hivemind/modules "$root/bin/hivemind" check-config "$place/example.yaml"
 
-# A role from outside the tree, built against what is installed: as its own text says.
+# Builds an out-of-tree role against the installation, with the command from the role's own comment.
 PKG_CONFIG_PATH=$(dirname "$(find "$root" -name hivemind.pc)")
 export PKG_CONFIG_PATH PKG_CONFIG_SYSROOT_DIR=$place
 source=$place$(pkg-config --variable=examplesdir hivemind | sed "s|^$place||")/role_webhook.c
 mkdir "$place/modules"
 (
-    cd "$place" # nothing of the source tree is found by chance
+    cd "$place" # so that no file of the source tree is found by accident
     cc -Wall -Wextra -Werror -shared -fPIC $(pkg-config --cflags hivemind) "$source" \
         -o modules/webhook.so
 )

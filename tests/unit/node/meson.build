@@ -90,7 +90,7 @@ if get_option('b_sanitize') == 'none'
   endforeach
 endif
 
-# Loads the modules instead of linking them; what they call is found in the program.
+# Loads the modules instead of linking them. The modules resolve their symbols in the test program.
 test_module_load = executable('test_module_load', 'test_module_load.c',
   c_args: '-DMODULES="' + meson.project_build_root() / 'modules"', export_dynamic: true,
   link_whole: [base_lib, wire_lib, engine_lib, log_lib, state_lib, conf_lib, node_lib, io_lib],

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# http.sh [--json FILE] [--seconds S] [--streams N] [--services N] [--build DIR]: the HTTP API beside
-# nginx; see http_api.py.
+# http.sh [--json FILE] [--seconds S] [--streams N] [--services N] [--build DIR]: compares the HTTP API with nginx; see
+# http_api.py.
 # packages: wrk
 set -euo pipefail
 cd "$(dirname "$0")/../../../.."

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# names_cost.sh: instructions that registering a name takes on a node that is its own quorum, from the
-# command to the answer, counted and so the same on a busy machine; and the memory of a name.
+# names_cost.sh: counts the instructions for registering a name on a single voter, from the command to the response, and
+# measures the memory per name. Instruction counts do not depend on the machine's load.
 # packages: valgrind
 set -euo pipefail
 cd "$(dirname "$0")/../../../.."
