@@ -1,4 +1,4 @@
-/* Configurations of one file, as tests have them. */
+/* Parses single-file configurations for tests. */
 #pragma once
 
 #include "core/conf/parser.h"

@@ -1,41 +1,41 @@
-/* What tests want to know of a node, and nobody else. */
+/* Accessors for a node's internal state, for tests only. */
 #pragma once
 
 #include "core/node/runtime/incoming_requests.h"
 #include "core/node/runtime/node_struct.h"
 #include "core/state/state.h"
 
-/* The members that it knows on the rings. */
+/* Returns the node's partial view of the members. */
 static inline const struct hm_partial_view *hm_node_slice(const struct hm_node *node)
 {
     return &node->slice;
 }
 
-/* The lite hosts that it keeps. */
+/* Returns the leases that the node holds for lite clients. */
 static inline const struct hm_lite_leases *hm_node_keeper(const struct hm_node *node)
 {
     return &node->lite_leases;
 }
 
-/* Of the event log; 0 where the node has none. */
+/* Returns the term of the event log, or 0 if the node has no event log. */
 static inline uint64_t hm_node_term(const struct hm_node *node)
 {
     return node->control.raft ? hm_raft_term(node->control.raft) : 0;
 }
 
-/* Of the event log as the node knows it; 0: never recovered. */
+/* Returns the generation of the event log, or 0 if the log was never recovered. */
 static inline uint64_t hm_node_generation(const struct hm_node *node)
 {
     return node->generation;
 }
 
-/* It was fenced by another generation of its log, and serves nothing. */
+/* Returns true if another generation of the log has fenced the node. */
 static inline bool hm_node_is_fenced(const struct hm_node *node)
 {
     return node->phase == HM_PHASE_FENCED;
 }
 
-/* The committed feature level as a control node knows it; 0 on others. */
+/* Returns the committed feature level on a control node, and 0 on other nodes. */
 static inline uint32_t hm_node_feature(const struct hm_node *node)
 {
     return node->control.state ? hm_state_feature(node->control.state) : 0;

@@ -1,4 +1,4 @@
-/* What roles of tests say that a host serves. */
+/* Publishes a host's services from a test role. */
 #pragma once
 
 #include "core/roles/host_calls.h"
@@ -6,7 +6,7 @@
 
 #include <hivemind/module.h>
 
-/* hm_module_publish of a config that is not encoded. */
+/* Encodes a config, and passes it to hm_module_publish. */
 static inline struct hm_version hm_module_publish_config(struct hm_module_ctx *ctx,
                                                          const struct hm_host_config *config)
 {

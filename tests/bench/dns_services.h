@@ -14,33 +14,32 @@ struct question {
 #define OPT_HEAD_SIZE                                                                           \
     11                 /* a root name, type, payload, code, version, flags, size of the options \
                         */
-#define COOKIE_SIZE 24 /* bytes, as an option 4 more */
+#define COOKIE_SIZE 24 /* bytes, without the option header of 4 bytes */
 
-/* The calling thread is online; the caller frees the map. */
+/* Builds the zone, and registers the calling thread as a reader. The caller frees the map. */
 struct hm_dns_map *services_map(size_t count);
 
-/* Signs the zone, for those who ask for signatures: a second for some 10,000 names. */
+/* Signs the zone, which takes about one second for 10,000 names. */
 void services_sign(struct hm_dns_map *map, size_t count);
 
-/* The same zone as one that was transferred in. */
+/* Builds the same zone as a secondary zone. */
 struct hm_dns_map *services_secondary(size_t count);
 
-/* Writes the records of one service anew, the same as before. */
+/* Rewrites the records of one service with the same content. */
 void services_put(struct hm_dns_map *map, size_t i);
 
-/* The filters of `dns.filters` as a file has them, or NULL for none. Ends the process where they
- * are wrong. */
+/* Parses the YAML of `dns.filters`; NULL means no filters. Exits if the YAML is invalid. */
 struct hm_dns_filters *services_filters(const char *yaml);
 
 /* Returns `count` queries for the A records of random services among the first `names`, below
  * `zone`. The caller frees the array. */
 struct question *services_questions(const char *zone, size_t names, size_t count);
 
-/* Adds EDNS with a cookie: `size` bytes of it. */
+/* Adds EDNS with a cookie of `size` bytes. */
 void question_add_cookie(struct question *question, const uint8_t *cookie, uint8_t size);
 
-/* Adds EDNS with the wish for signatures. */
+/* Adds EDNS with the DO bit. */
 void question_ask_signed(struct question *question);
 
-/* Asks for a name beside, which is not there. */
+/* Changes the query to a nearby name that does not exist. */
 void question_ask_missing(struct question *question);

@@ -6,11 +6,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Times are of CLOCK_MONOTONIC. Without the right to go before others (root) nothing is seen. */
+/* Starts the detection. All times use CLOCK_MONOTONIC. Without the privilege to raise its
+ * priority (root), the thread detects nothing. */
 void still_watch(void);
-/* Ends it; what was seen stays. */
+/* Stops the detection, and retains the recorded stalls. */
 void still_end(void);
-/* Did it stand still at any time from `from_ns` to `to_ns`? */
+/* Returns true if the machine stalled at any time from `from_ns` to `to_ns`. */
 bool still_within(uint64_t from_ns, uint64_t to_ns);
-/* For how long, of that time. */
+/* Returns the total duration of the stalls in that interval. */
 uint64_t still_ns(uint64_t from_ns, uint64_t to_ns);

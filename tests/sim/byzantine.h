@@ -41,11 +41,11 @@ struct attacker {
     /* The messages of payloads that its machine has sent or received, as a ring. */
     struct hm_buf captures[ATTACKER_CAPTURES_MAX];
     size_t capture_count;
-    uint64_t last_call; /* of the last request that it has received */
-    size_t bursts;      /* of frames that it has sent in response to a join */
-    uint64_t frames;    /* that it has sent */
+    uint64_t last_call; /* call number of the last received request */
+    size_t bursts;      /* bursts of frames sent in response to a join */
+    uint64_t frames;    /* frames sent */
 
-    /* What the invariants remember. */
+    /* The state of the invariant checks. */
     bool was_member[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX]; /* [observer][honest node] */
     bool was_served[CLUSTER_NODES_MAX][CLUSTER_NODES_MAX];
     uint64_t checked_index[CLUSTER_NODES_MAX];

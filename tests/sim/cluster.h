@@ -22,20 +22,20 @@
 struct attacker;
 struct cluster;
 
-/* The newest version of a host that a consumer served since it started. A host that was removed and
- * let in again is another member; so is one that the removal brake brings back, as it was
- * committed, when it had gone already with what it had pushed. */
+/* The newest version of a host that a consumer has served since its start. A host that was
+ * removed and readmitted counts as a new member. So does a host that the removal brake restores
+ * with its committed config, after its pushed config was dropped. */
 struct cluster_served {
     struct hm_id host;
     uint64_t joined;
-    uint64_t index; /* of the last change of its committed config while it was a member */
+    uint64_t index; /* index of the host's last committed config change as a member */
     bool braked;
     struct hm_version version;
     bool lite;
-    uint64_t gone_in; /* the epoch in which it was removed; 0: it is there */
+    uint64_t gone_in; /* epoch of the host's removal; 0: still a member */
 };
 
-/* Of another node, from its last datagram in full: what a brief one must agree with. */
+/* The last full datagram from another node. Brief datagrams must match these values. */
 struct cluster_heard {
     uint64_t starts;
     uint64_t header_cluster;
@@ -45,41 +45,41 @@ struct cluster_node {
     struct cluster *cluster;
     size_t slot;
     const char *role;
-    uint64_t starts; /* of the process; events for older ones are void */
+    uint64_t starts; /* process starts; events for earlier processes are ignored */
     bool runs;
-    bool in_turn;       /* was told something in this turn of its loop, which is to end */
-    bool machine;       /* answers, if only with a refusal */
-    bool gone;          /* killed for good */
-    bool lost;          /* not to be started for now */
-    bool fenced;        /* when it was looked at last, */
-    uint64_t fenced_at; /* at this index */
+    bool in_turn;       /* received input in the current turn of its event loop */
+    bool machine;       /* the machine responds, at least with a refusal */
+    bool gone;          /* permanently killed */
+    bool lost;          /* must not be started for now */
+    bool fenced;        /* the node was fenced at the last check */
+    uint64_t fenced_at; /* the node's index at that check */
     hm_ms paused_until;
     struct hm_node *node;
     struct hm_node_config config;
-    struct hm_token token; /* of its latest start */
+    struct hm_token token; /* token of the latest start */
     bool has_no_token;
     const struct hm_module *modules[2];
     struct sim_disk disk;
     hm_ms wake_at;
-    uint64_t header_cluster;                                           /* for the clear header */
-    struct cluster_heard heard[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX]; /* since it started */
+    uint64_t header_cluster; /* cluster ID for the plaintext header */
+    struct cluster_heard heard[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX]; /* since the node's start */
     bool stopped;
     enum hm_status stop_status;
     struct hm_id id;
-    struct hm_id key;            /* id of its key; none: it has none */
-    unsigned services;           /* a host's, a bit each */
-    struct hm_version published; /* its newest */
+    struct hm_id key;            /* key ID; none: the node has no key */
+    unsigned services;           /* bit mask of a host's services */
+    struct hm_version published; /* the newest published version */
     struct cluster_served served[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX];
     size_t served_count;
     uint64_t seen_index;
 };
 
-/* What the control plane agreed on at an index, the same on every node for ever. */
+/* The committed state at an index, which must always be the same on every node. */
 struct cluster_fact {
     uint64_t hash; /* 0: not known yet */
 };
 
-/* The records at a position of feed `state`, of the latest epoch that had one. */
+/* The records at a position of feed `state`, in the latest epoch that reached the position. */
 struct cluster_records {
     uint64_t epoch;
     uint64_t hash; /* 0: not known */
@@ -115,14 +115,14 @@ struct cluster {
     size_t count;
     uint32_t rings;
     uint32_t fanout;
-    bool has_turns; /* events that come together are acted on together */
-    bool upgrades;  /* nodes go to the next release as they start again, at last all of them */
-    bool calm;      /* nothing goes wrong by itself */
-    bool churns;    /* hosts change all the time, and many go out and come in again */
+    bool has_turns; /* simultaneous events are processed in one turn */
+    bool upgrades;  /* nodes are upgraded when they restart, until all are upgraded */
+    bool calm;      /* no random faults */
+    bool churns;    /* hosts change constantly, and many leave and rejoin */
     bool revokes;   /* the operator revokes machines, and reinstalls them */
     hm_ms until;
-    hm_ms settle_ms; /* from then to the end */
-    hm_ms brake_ms;  /* how long the removal brake holds; 0: as long as usual */
+    hm_ms settle_ms; /* time from the end of the faults to the end of the run */
+    hm_ms brake_ms;  /* duration of the removal brake; 0: the default */
     struct cluster_node nodes[CLUSTER_NODES_MAX];
     struct cluster_fact *details;
     size_t fact_count;
@@ -137,30 +137,30 @@ struct cluster {
     size_t leader_count;
     struct hm_id joined[256]; /* ids that some control node knew as members */
     size_t joined_count;
-    uint64_t founders;   /* control nodes that may found the cluster, a bit each; 0: the first */
-    uint64_t founded;    /* id of the cluster, which is to be the only one; 0: none yet */
+    uint64_t founders;   /* bit mask of the control nodes that may bootstrap; 0: the first */
+    uint64_t founded;    /* ID of the only permitted cluster; 0: none yet */
     bool wipes;          /* control nodes lose their data directories */
-    uint64_t generation; /* of the event log; others are not compared with it */
+    uint64_t generation; /* generation of the event log; other generations are not compared */
     bool recovers;       /* all control nodes but one are lost once, and that one is recovered */
-    bool puts_aside;     /* control nodes may put their control data aside */
+    bool puts_aside;     /* control nodes may quarantine their control data */
     size_t survivor;
-    size_t looks; /* at a survivor that cannot go on yet */
+    size_t looks; /* checks of a survivor that cannot continue yet */
     uint64_t recoveries;
     uint64_t elections;
     uint64_t highest;
-    uint64_t versions; /* published */
+    uint64_t versions; /* number of published versions */
     struct cluster_writer writers[WRITERS];
     const struct cluster_workload *workload; /* or NULL */
     size_t workload_node_count;              /* the first control nodes run the workload's role */
-    struct hm_buf reply;                     /* to a question of a scenario, the last one */
+    struct hm_buf reply;                     /* the reply to the scenario's last request */
     size_t lite_count;
     struct cluster_lite lites[CLUSTER_LITES_MAX];
-    size_t keeper_slot; /* of the one that came or went */
+    size_t keeper_slot; /* slot of the keeper that joined or left */
     struct accident accident;
     struct attacker *attacker; /* byzantine.h; NULL: all nodes are honest */
 };
 
-/* A cluster whose shape follows from the seed; scenarios change it before cluster_start. */
+/* Initializes a cluster from the seed. Scenarios can modify it before cluster_start. */
 void cluster_init(struct cluster *cluster, uint64_t seed, bool loud);
 void cluster_start(struct cluster *cluster);
 void cluster_run(struct cluster *cluster, hm_ms until);
@@ -173,11 +173,11 @@ void cluster_settle(struct cluster_node *node);
 
 struct hm_addr cluster_addr(size_t slot);
 
-/* The connection of scenarios: what is answered there is the cluster's `reply`. */
+/* The connection that scenarios use. Its responses are stored in the cluster's `reply`. */
 #define CLUSTER_CONNECTION 61u
 
-/* A question over the control socket of a running node. */
+/* Sends a request to the control socket of a running node. */
 void cluster_ask(struct cluster_node *node, uint64_t connection, const struct hm_message *question);
 
-/* cluster_check.c: after every step of a node. */
+/* Checks the invariants after every step of a node (cluster_check.c). */
 void cluster_check(struct cluster_node *node);

@@ -13,38 +13,38 @@
 struct cluster;
 struct cluster_node;
 
-/* Its place in the network comes after those of the nodes. */
+/* A lite host. Its network slot follows the slots of the nodes. */
 struct cluster_lite {
     struct cluster *cluster;
     size_t slot;
     struct hm_id id;
     struct hm_name name;
     bool runs;
-    bool gone; /* for good */
+    bool gone; /* permanently stopped */
     hm_ms paused_until;
-    uint64_t starts;  /* of the process; events for older ones are void */
-    uint64_t changes; /* of what is to be known of it */
+    uint64_t starts;  /* process starts; events for earlier processes are ignored */
+    uint64_t changes; /* number of changes to its expected state */
     hm_ms changed_at;
     hm_ms wake_at;
-    uint8_t place;       /* third byte of its address: it moves */
-    bool clock_is_wrong; /* now and then when it starts */
-    unsigned services;   /* a bit each */
-    uint16_t port;       /* of all of them: tells its configs apart */
+    uint8_t place;       /* third byte of its address, which changes when it moves */
+    bool clock_is_wrong; /* its clock is sometimes wrong at startup */
+    unsigned services;   /* bit mask */
+    uint16_t port;       /* port of all its services; identifies the config */
     uint32_t interval_ms;
     struct hm_buf config;
     struct lite_lease lease;
-    struct hm_buf sent;                /* what it said last */
-    const struct cluster_node *keeper; /* before another came or went */
-    uint64_t let_go;                   /* the log had it no more, after so many changes of it */
-    uint64_t let_go_at;                /* and at this index */
+    struct hm_buf sent;                /* the last message that it sent */
+    const struct cluster_node *keeper; /* its keeper before a keeper joined or left */
+    uint64_t let_go;                   /* value of `changes` when the log dropped the host */
+    uint64_t let_go_at;                /* log index at that time */
 };
 
-/* As many as cluster->lite_count says. */
+/* Starts cluster->lite_count lite hosts. */
 void lites_start(struct cluster *cluster);
 void lites_fini(struct cluster *cluster);
 
-/* What the network and the faults ask of a place that may be a lite host's. */
-struct cluster_lite *lite_at(struct cluster *cluster, size_t slot); /* NULL: it is a node's */
+/* Functions for the network and the faults, for a slot that may belong to a lite host. */
+struct cluster_lite *lite_at(struct cluster *cluster, size_t slot); /* NULL: a node's slot */
 struct hm_addr lite_addr(const struct cluster_lite *lite);
 void lite_receive(struct cluster_lite *lite, size_t from, struct hm_bytes payload);
 void lite_refused(struct cluster_lite *lite, size_t by);
@@ -53,14 +53,14 @@ void lite_boot(struct cluster_lite *lite);
 
 /* ---- lite_hosts_check.c ---- */
 
-/* Is it one that starts with a clock that is set back now and then? */
+/* Returns true if this host's clock is sometimes wrong at startup. */
 bool lites_clock_is_wrong(const struct cluster *cluster, const struct hm_id *id);
-/* So many run. */
+/* Returns the number of running lite hosts. */
 size_t lites_running(const struct cluster *cluster);
-/* It has changed: looks, when all should know of it, whether they do, unless it has changed again.
- */
+/* Schedules a check that all nodes know the host's latest change. A further change cancels the
+ * check. */
 void lite_look_later(struct cluster_lite *lite);
-/* When all has been well for long they are looked at all the time, a keeper comes and one goes: its
- * share moves, and no other. */
+/* Starts the quiet phase, in which the hosts are checked continuously while one keeper joins and
+ * one leaves. Only the leases of these keepers may move. */
 void lites_start_quiet(struct cluster *cluster);
 void lites_check_end(struct cluster *cluster);

@@ -15,25 +15,25 @@ struct cluster_writer {
     struct cluster *cluster;
     size_t number;
     struct hm_name log;
-    bool made; /* the log is there */
+    bool made; /* the log exists */
     struct hm_id session;
-    uint64_t seq;     /* on its way, or acknowledged */
-    uint64_t attempt; /* counts questions of all entries */
-    bool waits;       /* for the answer to the last question */
+    uint64_t seq;     /* in flight or acknowledged */
+    uint64_t attempt; /* counts the requests for all entries */
+    bool waits;       /* waiting for the response to the last request */
     struct cluster_node *requested;
-    uint64_t acked;                  /* every seq up to here was acknowledged, */
-    uint64_t index[WRITER_SEQS_MAX]; /* as this entry of the log; 0: it went with a lost majority */
-    struct hm_buf read;              /* what a node's own copy holds: the page, encoded */
+    uint64_t acked;                  /* every seq up to this value was acknowledged */
+    uint64_t index[WRITER_SEQS_MAX]; /* log index of each seq; 0: lost with a majority */
+    struct hm_buf read;              /* an encoded page from a node's local replica */
 };
 
 void writers_start(struct cluster *cluster);
-/* An answer on the connection of a writer. */
+/* Handles a response on a writer's connection. */
 void writer_answered(struct cluster *cluster, uint64_t connection, struct hm_bytes bytes);
-/* Looks at what the own copy of a node holds, that is to be recovered; then what it does not hold
- * is lost, though it was acknowledged. */
+/* Reads the replica of a node that is about to be recovered. Acknowledged entries that this
+ * replica lacks are expected to be lost. */
 void writers_look(struct cluster *cluster, struct cluster_node *node);
 void writers_lose(struct cluster *cluster);
-/* After everything was healed: all control nodes have the same entries; what was acknowledged is
- * there, in its place, and nothing twice. */
+/* Checks, after all faults have healed, that all control nodes have the same entries, and that
+ * every acknowledged entry appears exactly once, at its index. */
 void writers_check_end(struct cluster *cluster);
 void writers_fini(struct cluster *cluster);

@@ -9,34 +9,34 @@
 
 #define ACCIDENT_SERVICES  3
 #define ACCIDENT_HOSTS_MAX 24
-/* A brake that is shorter may end before it is looked whether it held. */
+/* A shorter brake could expire before the check that it held. */
 #define ACCIDENT_BRAKE_MIN_MS 16000u
 
 struct cluster;
 struct cluster_node;
 struct hm_view;
 
-/* What it has to do with one place of the network. */
+/* The state of one network slot in a mass failure. */
 struct accident_host {
     bool falls;
-    bool held;         /* as is to be expected */
-    bool comes_back;   /* while those that are held are */
-    bool away;         /* killed, and not back yet */
-    bool member;       /* since it came back */
+    bool held;         /* the brake is expected to hold this host */
+    bool comes_back;   /* returns while the brake holds */
+    bool away;         /* killed, and not yet restarted */
+    bool member;       /* has rejoined since its restart */
     uint64_t until_ms; /* log time until which the brake holds, as first seen; 0: it does not */
 };
 
-/* By place in the network. */
+/* A mass failure, with its hosts indexed by network slot. */
 struct accident {
-    size_t rounds; /* 0: there are none */
-    size_t over;   /* rounds */
+    size_t rounds; /* 0: no mass failures */
+    size_t over;   /* completed rounds */
     struct accident_host hosts[ACCIDENT_HOSTS_MAX];
 };
 
 const char *accident_service(size_t number);
 
 void accidents_start(struct cluster *cluster);
-/* Of a control node, in any cluster: what is braked is there and no member, and there is nothing
- * of those that are neither. */
+/* Checks the view of a control node in any cluster: a host that the brake holds has records but
+ * is not a member, and a host that is neither held nor a member has no records. */
 void accidents_check_view(struct cluster_node *node, const struct hm_view *view);
 void accidents_check_end(struct cluster *cluster);

@@ -9,29 +9,29 @@
 
 #define SIM_NODES_MAX 16
 
-/* What the network tells the nodes. `generation` of a node changes at each of its starts; what was
- * on its way to an older one is gone. */
+/* The network's callbacks to the nodes. A node's `generation` changes at each start, and
+ * messages in flight to an earlier generation are dropped. */
 struct sim_net_hooks {
     bool (*runs)(void *context, size_t node);
     void (*datagram)(void *context, size_t to, size_t from, struct hm_bytes bytes);
     void (*stream)(void *context, size_t to, size_t from, struct hm_bytes bytes);
     void (*up)(void *context, size_t node, size_t peer);
     void (*down)(void *context, size_t node, size_t peer, enum hm_status why);
-    /* A datagram came to a node that does not run. */
+    /* A datagram has reached a node that is not running. */
     void (*refused)(void *context, size_t from, size_t to);
 };
 
 struct sim_message;
 
-/* From one node to another, opened by the first send, or to be held. */
+/* A stream from one node to another. The first send or a hold opens the stream. */
 struct sim_stream {
     enum { SIM_CLOSED, SIM_CONNECTING, SIM_OPEN } state;
-    bool held;           /* stands though nothing is sent, and is opened again when it breaks */
-    uint64_t generation; /* of this connection; events of older ones are void */
+    bool held;           /* stays open while idle, and reopens after a failure */
+    uint64_t generation; /* events of earlier connections are ignored */
     hm_ms stuck_since;   /* HM_NEVER: not stuck */
-    hm_ms busy_until;    /* delivery of the last one queued */
-    hm_ms used;          /* when something was sent last, or it was opened */
-    size_t end;          /* the node that it was led to when it was opened */
+    hm_ms busy_until;    /* delivery time of the last queued message */
+    hm_ms used;          /* time of the last send, or of the opening */
+    size_t end;          /* the node at which the stream actually ends */
     struct sim_message *first;
     struct sim_message *last;
 };
@@ -43,7 +43,7 @@ struct sim_net {
     void *context;
     bool cut[SIM_NODES_MAX][SIM_NODES_MAX]; /* [from][to] */
     size_t led[SIM_NODES_MAX]
-              [SIM_NODES_MAX]; /* [from][to]: to that node + 1; 0: where it belongs */
+              [SIM_NODES_MAX]; /* [from][to]: redirect target + 1; 0: not redirected */
     struct sim_stream streams[SIM_NODES_MAX][SIM_NODES_MAX];
     hm_ms delay_min;
     hm_ms delay_max;
@@ -59,11 +59,12 @@ void sim_net_init(struct sim_net *net, struct sim_world *world, size_t count,
 void sim_net_fini(struct sim_net *net);
 void sim_net_datagram(struct sim_net *net, size_t from, size_t to, struct hm_bytes bytes);
 void sim_net_stream(struct sim_net *net, size_t from, size_t to, struct hm_bytes bytes);
-/* As hm_transport_hold: what a node says ends with its process. */
+/* Like hm_transport_hold. The hold ends with the node's process. */
 void sim_net_hold(struct sim_net *net, size_t from, size_t to, bool hold);
-/* The node died. Its peers see a reset when its machine lives on, else silence. */
+/* Reports that a node has died. Its peers see a reset if its machine is still running, and
+ * otherwise no response. */
 void sim_net_died(struct sim_net *net, size_t node, bool machine);
-/* From now on what `from` sends to `to` comes to `end` instead: streams from the next one on. */
+/* Redirects messages from `from` to `to` to the node `end`. Open streams are not affected. */
 void sim_net_lead(struct sim_net *net, size_t from, size_t to, size_t end);
-/* All links whole and straight; loss and doubles off. */
+/* Restores all links, and disables redirection, loss and duplication. */
 void sim_net_heal(struct sim_net *net);

@@ -12,13 +12,13 @@ struct cluster_node;
 void operator_start(struct cluster *cluster);
 /* Allows all lite clients. With `revokes`, also revokes some machines, and reinstalls them. */
 void operator_start_keys(struct cluster *cluster);
-/* From now on that generation counts: what was decided behind this event, and this position of feed
- * members, is decided anew. */
+/* Makes this generation the valid one. Discards the expected history after this event and after
+ * this position of feed `members`. */
 void operator_begin_generation(struct cluster *cluster, uint64_t generation, uint64_t index,
                                uint64_t position);
-/* A node has stopped as it was told by `control rejoin`: its control data is put aside. */
+/* Quarantines the control data of a node that has stopped for `control rejoin`. */
 void operator_put_aside(struct cluster_node *node);
-/* After every step of a node: one that is fenced commits nothing. */
+/* Checks after every step of a node that a fenced node commits nothing. */
 void operator_check(struct cluster_node *node);
-/* At the end one history counts. */
+/* Checks at the end of the run that only one history remains. */
 void operator_check_end(struct cluster *cluster);

@@ -1,5 +1,4 @@
-/* Switches the bugs of planted.txt on. In the simulator itself, which is built without them too,
- * hm_plant() is constant false then. */
+/* Enables the bugs of planted.txt. In a build without planted bugs, hm_plant() is always false. */
 #pragma once
 
 #include <stdbool.h>

@@ -8,26 +8,26 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* What runs add up to, shared between processes. */
+/* The totals of all runs, shared between processes. */
 struct sim_totals {
     uint64_t runs;
     uint64_t failed;
     uint64_t ms;
     uint64_t faults[SIM_FAULT_COUNT];
-    uint64_t lost; /* messages */
+    uint64_t lost; /* lost messages */
     uint64_t doubled;
     uint64_t agreed; /* operations acknowledged, or events committed */
     uint64_t elections;
     uint64_t messages;
     uint64_t syncs;
-    uint64_t renames; /* segments used again */
+    uint64_t renames; /* reused segments */
 };
 
 struct sim_kind {
     const char *name;
-    /* False, and in `why` which invariant was broken. */
+    /* Returns false, with the violated invariant in `why`, if the run fails. */
     bool (*run)(uint64_t seed, bool loud, struct sim_totals *totals, char why[256]);
-    const char *agreed; /* what its totals call that; NULL in a scenario, which counts nothing */
+    const char *agreed;      /* label for totals.agreed; NULL in a scenario, which has no totals */
     const char *description; /* for the usage text; NULL in a scenario */
 };
 
@@ -41,7 +41,7 @@ struct sim_bug {
  * tests. Each list ends with {0}, or is NULL. */
 struct sim_suite {
     const struct sim_kind *kinds;
-    const struct sim_kind *scenarios; /* also take a seed, but count nothing */
+    const struct sim_kind *scenarios; /* also take a seed, but have no totals */
     const struct sim_bug *bugs;
 };
 

@@ -14,7 +14,7 @@
 #include "core/state/state.h"
 
 #define SCALE_CONTROLS 3u
-#define SCALE_MOMENTS  2048u /* milliseconds ahead that events are filed under */
+#define SCALE_MOMENTS  2048u /* how many milliseconds ahead events can be scheduled */
 #define SCALE_NEWS     1024u
 
 struct scale_event;
@@ -26,36 +26,36 @@ struct scale_node {
     struct hm_feed feed;
     struct hm_partial_view slice;
     hm_ms wake_at;
-    uint32_t filed_at; /* of the event that wakes it; such times are short, there are many nodes */
+    uint32_t filed_at; /* time of its wake-up event; 32 bits to save memory */
     uint32_t paused_until;
-    uint32_t report_at;   /* what it found is said again */
+    uint32_t report_at;   /* when it repeats its failure reports */
     uint32_t event_at;    /* when it last learnt of an event */
-    uint16_t in_permille; /* loss of what it is sent, and sends */
+    uint16_t in_permille; /* loss rates of incoming and outgoing messages */
     uint16_t out_permille;
     uint8_t life; /* enum scale_life */
     bool dead;
-    bool refuses; /* while dead, its kernel answers */
-    bool fresh;   /* it has asked for a fresh slice */
+    bool refuses; /* its kernel refuses connections while it is dead */
+    bool fresh;   /* it has requested a fresh partial view */
 };
 
-/* What a committed event says: read once for all who hear of it. */
+/* A committed event, decoded once for all nodes that receive it. */
 struct scale_news {
     uint64_t index;
     enum hm_message_kind kind;
-    struct hm_peer about; /* who joined, left or failed */
+    struct hm_peer about; /* the node that joined, left or failed */
 };
 
-/* What a run adds up to. */
+/* The totals of a run. */
 struct scale_totals {
     uint64_t datagrams;
-    uint64_t bytes; /* from IP up, sealed */
+    uint64_t bytes; /* encrypted size, including the IP header */
     uint64_t events;
     uint64_t payloads;     /* pushed events, and ranges of them */
-    uint64_t fail_batches; /* commits that removed members, that let some in */
+    uint64_t fail_batches; /* commits that removed members, and that admitted members */
     uint64_t join_batches;
     uint64_t removed;
-    uint64_t healthy_removed;  /* that ran and were whole */
-    uint64_t healthy_reported; /* of those, how often one was said to be gone */
+    uint64_t healthy_removed;  /* healthy nodes that were removed */
+    uint64_t healthy_reported; /* failure reports about healthy nodes */
     uint64_t fresh_slices;
 };
 
@@ -63,7 +63,7 @@ struct scale {
     hm_ms now;
     hm_ms delay_min;
     hm_ms delay_max;
-    uint32_t loss_permille; /* of all datagrams */
+    uint32_t loss_permille; /* loss rate of all datagrams */
     struct hm_random random;
     uint32_t count;
     struct scale_node *nodes;
@@ -71,48 +71,52 @@ struct scale {
     struct scale_event *last[SCALE_MOMENTS];
     struct scale_news news[SCALE_NEWS];
     struct hm_state *state;
-    struct hm_replica replica; /* in which it stands */
+    struct hm_replica replica; /* the replica that holds the state */
     struct hm_failure_decision verdict;
     struct hm_join_batch crowd;
-    uint32_t *waiting; /* joiners */
+    uint32_t *waiting; /* joining nodes */
     size_t waiting_count;
     hm_ms flush_at;
-    uint64_t published; /* events of the state that the control nodes have */
-    size_t state_bytes; /* what the state took when all were in: list, last events */
+    uint64_t published; /* number of events that the control nodes have */
+    size_t state_bytes; /* size of the member list and recent events after all joins */
     struct scale_totals totals;
-    const char *wrong; /* what was acted on and should not have been; NULL: nothing */
+    const char *wrong; /* describes an event that was wrongly applied; NULL: none */
 };
 
-/* `in` of `count` nodes are members from the start, and know their slices. */
+/* Creates `count` nodes, of which `in` start as members with complete partial views. */
 void scale_init(struct scale *scale, uint64_t seed, uint32_t count, uint32_t in);
 void scale_fini(struct scale *scale);
 void scale_run(struct scale *scale, hm_ms until);
-/* A silent one, or one whose machine refuses. */
+/* Kills a node. Its machine refuses connections if `refuses` is set, and is otherwise
+ * unresponsive. */
 void scale_kill(struct scale *scale, uint32_t node, bool refuses);
-/* An absent one wants to be in. */
+/* Makes an absent node join. */
 void scale_join(struct scale *scale, uint32_t node);
-/* One asks to leave, and is silent when that is committed or lost. */
+/* Makes a node request to leave. The node stops when the request is committed or lost. */
 void scale_leave(struct scale *scale, uint32_t node);
-/* Control node 0 goes on alone: a new epoch, without the other control nodes, which join again. */
+/* Recovers control node 0 alone, in a new epoch. The other control nodes rejoin. */
 void scale_raise_epoch(struct scale *scale);
-/* A message of the epoch before comes to a node, and says of a member that it failed. */
+/* Sends a node a message from the previous epoch, which reports a member as failed. */
 void scale_send_stale(struct scale *scale, uint32_t to, uint32_t about);
 void scale_pause(struct scale *scale, uint32_t node, hm_ms duration);
-/* An event that concerns nobody's slice: its way shows how gossip travels. */
+/* Emits an event that affects no partial view, to measure how gossip propagates. */
 void scale_emit(struct scale *scale);
 
 bool scale_is_member(const struct scale *scale, uint32_t node);
-/* Compares the slice of a node with the rings of all, at the same position: 0 wrong; 1 right as far
- * as it goes; 2 whole. A node that is at another position counts as 1. */
+/* Compares a node's partial view with the complete rings at the same position. Returns 0 if the
+ * view is wrong, 1 if it is correct but incomplete or at another position, and 2 if it is
+ * complete. */
 int scale_check(const struct scale *scale, uint32_t node);
-/* What an event says that a node was told; notes when nothing like it was committed. */
+/* Returns the decoded form of an event that a node received. Records an error if no such event
+ * was committed. */
 const struct scale_news *scale_news_of(struct scale *scale, const struct hm_event *event);
-/* Does every node that lives think that its slice is whole, and of today? Quick. */
+/* Returns true if every running node considers its partial view complete and current. This check
+ * is fast. */
 bool scale_seems_whole(const struct scale *scale);
-/* Bytes that the process has from the heap. */
+/* Returns the heap usage of the process, in bytes. */
 size_t scale_heap_bytes(void);
 
-/* Frees the buffers that only make the next call faster. After all effects were popped. */
+/* Frees cached buffers. Call this function only after all effects were popped. */
 static inline void rest_feed(struct hm_feed *feed)
 {
     hm_arena_fini(&feed->arena);

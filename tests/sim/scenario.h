@@ -1,4 +1,4 @@
-/* Named scenarios of whole nodes; scenario.c has those of a log. */
+/* Named scenarios with complete nodes. The scenarios for a single log are in scenario.c. */
 #pragma once
 
 #include "tests/sim/run.h"

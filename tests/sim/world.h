@@ -8,17 +8,17 @@
 
 struct sim_event;
 
-/* What an event does; `bytes` are its own and freed after the call. */
+/* The callback of an event. The event owns `bytes`, which are freed after the call. */
 typedef void sim_fire(void *context, uint64_t number, struct hm_bytes bytes);
 
 struct sim_world {
     hm_ms now;
     struct hm_random random;
-    struct sim_event *events; /* a heap by (time, order made) */
+    struct sim_event *events; /* a heap, ordered by time and then by creation */
     size_t event_count;
     uint64_t order;
-    uint64_t moment_events; /* fired at `now` */
-    bool loud;              /* print the trace as it comes */
+    uint64_t moment_events; /* events fired at `now` */
+    bool loud;              /* print the trace immediately */
     bool failed;
     char why[256];
 };
@@ -29,21 +29,21 @@ void sim_world_fini(struct sim_world *world);
 /* Calls `fire` after `delay` ms; events of one moment fire in the order they were made. */
 void sim_after(struct sim_world *world, hm_ms delay, sim_fire *fire, void *context,
                uint64_t number);
-/* The same with bytes from hm_alloc, taken over. */
+/* Like sim_after, and takes ownership of bytes from hm_alloc. */
 void sim_after_with(struct sim_world *world, hm_ms delay, sim_fire *fire, void *context,
                     uint64_t number, struct hm_bytes bytes);
 /* Fires the next event; false when there is none, or the run has failed. */
 bool sim_step(struct sim_world *world);
 
-/* One line: `  1234 text`. */
+/* Appends a line of the form `  1234 text` to the trace. */
 void sim_trace(struct sim_world *world, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* An invariant is broken: the first one counts, and the run ends. */
+/* Reports a violated invariant, and ends the run. Only the first report is recorded. */
 void sim_fail(struct sim_world *world, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* An array of `*count` zeroed items, grown until it has room at `at`; NULL and 0 is an empty one.
- */
+/* Grows an array of `*count` items with zeroed items until `at` is a valid index. An empty array
+ * is NULL with a count of 0. */
 void *sim_reach(void *array, size_t *count, size_t at, size_t size);
 
 uint64_t sim_between(struct sim_world *world, uint64_t low, uint64_t high);

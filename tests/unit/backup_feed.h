@@ -1,4 +1,4 @@
-/* Reads a backup file from memory, and makes one from any messages. */
+/* Reads backup files from memory, and builds backup files from arbitrary messages. */
 #pragma once
 
 #include "core/log/backup_format.h"
@@ -6,19 +6,19 @@
 #include <sodium.h>
 #include <string.h>
 
-/* A hm_backup_source, whose context is a struct hm_bytes: what is left. */
+/* An hm_backup_source whose context is a struct hm_bytes with the remaining input. */
 static inline enum hm_status next_bytes(void *context, uint8_t *into, size_t *size)
 {
     struct hm_bytes *left = context;
     *size = *size < left->size ? *size : left->size;
-    if (*size) { /* nothing may have no address */
+    if (*size) { /* empty input may be NULL */
         memcpy(into, left->data, *size);
         *left = (struct hm_bytes){left->data + *size, left->size - *size};
     }
     return HM_OK;
 }
 
-/* Appends one block with its checksum, which goes on from `sum`, the one before. */
+/* Appends one block with its checksum, which is chained to the previous checksum `sum`. */
 static inline void put_block(struct hm_buf *file, uint8_t sum[HM_BACKUP_SUM_BYTES],
                              struct hm_bytes message)
 {
@@ -32,7 +32,7 @@ static inline void put_block(struct hm_buf *file, uint8_t sum[HM_BACKUP_SUM_BYTE
     hm_buf_fini(&summed);
 }
 
-/* The first bytes of a file; `sum` is what the first block goes on from. */
+/* Writes the file header, and sets `sum` to the initial checksum. */
 static inline void put_start(struct hm_buf *file, uint8_t sum[HM_BACKUP_SUM_BYTES])
 {
     hm_buf_append(file, "HIMBACKF\2\0\0\0\0\0\0\0", HM_BACKUP_START_BYTES);

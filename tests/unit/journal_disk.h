@@ -16,7 +16,7 @@ struct disk {
     struct hm_disk_file files[DISK_FILES_MAX];
     size_t count;
     uint64_t room; /* bytes that may still be allocated */
-    size_t ops;    /* done so far */
+    size_t ops;    /* operations performed so far */
     size_t renames;
     size_t allocations;
 };
@@ -27,8 +27,8 @@ void disk_remove(struct disk *disk, const char *name);
 void disk_copy(struct disk *to, const struct disk *from);
 void disk_fini(struct disk *disk);
 uint8_t *disk_bytes(struct hm_disk_file *file);
-/* `torn`: of a write, each sector arrives or not. */
+/* Performs a write. With `torn`, each sector is randomly written or skipped. */
 void disk_write(struct disk *disk, const struct hm_disk_op *op, struct hm_random *torn);
 enum hm_status disk_do(struct disk *disk, const struct hm_disk_op *op);
-/* Does what the journal wants until it wants nothing. Returns what is durable. */
+/* Performs all pending operations of the journal. Returns how far the journal is durable. */
 uint64_t disk_run(struct hm_journal *journal, struct disk *disk);

@@ -14,7 +14,7 @@
 #define FIXTURE_WATCHES_MAX 16
 
 struct hm_module_watch {
-    int fd; /* -1: a free place */
+    int fd; /* -1: a free slot */
     int events;
     void (*ready)(void *user, int events);
     void *user;
@@ -30,19 +30,19 @@ struct hm_module_ctx {
     struct hm_id id;
     uint32_t feature;        /* committed level */
     bool asked_by_owner;     /* requests come from root */
-    bool doubts_roles;       /* no control node confirms the roles of an asker */
-    struct hm_buf logs;      /* event and the rest, a line each */
+    bool doubts_roles;       /* no control node confirms a requester's roles */
+    struct hm_buf logs;      /* log events with their fields, one per line */
     struct hm_buf details;   /* key=value, a line each */
     struct hm_buf published; /* encoded */
     hm_rejection_handler *on_rejections;
-    uint64_t seq;         /* of what was published */
+    uint64_t seq;         /* sequence number of the published config */
     struct hm_buf answer; /* the last answer, printed; "report SEQ ADDR" for a report of a change */
     struct hm_buf kept;
-    struct hm_buf passed;    /* the file of this name */
-    struct hm_buf temporary; /* the same */
+    struct hm_buf passed;    /* content of the file with this name */
+    struct hm_buf temporary; /* content of the file with this name */
     uint64_t boot;
     uint64_t boot_before;
-    struct hm_buf drained; /* likewise */
+    struct hm_buf drained; /* content of the file with this name */
     uint64_t joined;
     bool has_io;
     struct hm_module_io io;
@@ -51,17 +51,18 @@ struct hm_module_ctx {
     struct hm_conf *conf;
 };
 
-/* Something listens on this port by IPv4, for `listening` of the sockets; 0: nowhere. */
+/* The IPv4 port that the fixture reports as listening; 0: none. */
 extern uint16_t fixture_open_port;
 
-/* Makes the place; the module's init and start follow. */
+/* Initializes the context. Call the module's init and start afterwards. */
 void fixture_init(struct hm_module_ctx *ctx, const struct hm_module *module, bool with_io);
 void fixture_fini(struct hm_module_ctx *ctx);
-/* Reads YAML as a whole configuration with this module; fails the test when it does not read. */
+/* Parses YAML as a complete configuration with this module. Fails the test if the YAML is
+ * invalid. */
 const struct hm_conf_node *fixture_conf(struct hm_module_ctx *ctx, const char *yaml);
-/* init and start with this YAML; the sentence is in `error` when one refuses. */
+/* Calls init and start with this YAML. On failure, `error` has the message. */
 enum hm_status fixture_start(struct hm_module_ctx *ctx, const char *yaml, struct hm_buf *error);
-/* Moves the time on and ticks when the module asked for it. */
+/* Advances the time, and calls the module's tick when it is due. */
 void fixture_advance(struct hm_module_ctx *ctx, hm_ms now);
 /* Waits until a watched descriptor is ready (or `also`, if it is not negative) and calls back;
  * fails the test after 10 s. */
@@ -69,5 +70,5 @@ void fixture_poll(struct hm_module_ctx *ctx, int also);
 /* A request over the control socket (`from` none) or from a peer. */
 enum hm_status fixture_request(struct hm_module_ctx *ctx, const struct hm_id *from,
                                const struct hm_message *message);
-/* What the buffer holds as text. */
+/* Returns the buffer's content as a string. */
 const char *fixture_text(struct hm_buf *buf);

@@ -12,16 +12,16 @@
 #define DELAY_MS     1u
 #define PORT_OF_HUGE 666u
 #define TOLD_BYTES   4096u
-#define FORGED_INDEX (UINT64_C(1) << 40) /* of forged events, and above; true ones are below */
+#define FORGED_INDEX (UINT64_C(1) << 40) /* forged events have at least this index */
 
-/* What the role of a node was told of the feed: a letter an event, or the name of a user event. At
- * least the latest half of TOLD_BYTES is there. */
+/* The events that a node's role has received: one letter per event, or the name of a user event.
+ * At least the latest half of TOLD_BYTES is retained. */
 struct reported {
     char text[TOLD_BYTES];
-    uint64_t last; /* index */
+    uint64_t last; /* index of the last event */
 };
 
-extern bool indexes_repeat; /* a test has set the log back, so events may come with old indexes */
+extern bool indexes_repeat; /* a test has rolled the log back, so indexes may repeat */
 
 /* Roles control, dns (a consumer) and host (which serves "web"). */
 extern const struct hm_module control_module;
@@ -41,11 +41,11 @@ struct cluster {
     const struct hm_control_sides *control_sides; /* for the control nodes that start next */
     hm_ms now;
     uint64_t seed;
-    uint8_t copied_key; /* key seed of the nodes that start, as clones; 0: each has its own */
-    uint32_t feature;   /* level of all; 0: of this release */
-    uint32_t rings;     /* 0: as everywhere */
-    size_t door;        /* whom those that start ask to be let in */
-    size_t doors;       /* or so many, from the first on; 0: that one */
+    uint8_t copied_key; /* key seed that new nodes share as clones; 0: distinct keys */
+    uint32_t feature;   /* feature level of all nodes; 0: this release's level */
+    uint32_t rings;     /* 0: the default */
+    size_t door;        /* the node through which new nodes join */
+    size_t doors;       /* if not 0, new nodes join through this many of the first nodes */
     uint64_t boot_least;
     /* By default a control node that starts gets the root key, and any other node an offline token.
      */
@@ -59,34 +59,36 @@ struct cluster {
     uint64_t cluster_ids[NODES_MAX];
     bool dead[NODES_MAX];
     bool stopped[NODES_MAX];
-    enum hm_status ends[NODES_MAX]; /* of those that stopped */
-    bool full[NODES_MAX];           /* their disk takes nothing */
-    bool no_datagrams[NODES_MAX];   /* what comes to them so is dropped by a firewall */
+    enum hm_status ends[NODES_MAX]; /* exit status of stopped nodes */
+    bool full[NODES_MAX];           /* the node's disk is full */
+    bool no_datagrams[NODES_MAX];   /* a firewall drops datagrams to the node */
     bool no_streams[NODES_MAX];
-    size_t friends[NODES_MAX]; /* their firewall still takes datagrams of the first so many nodes */
-    bool held[NODES_MAX][NODES_MAX]; /* streams that stand: [holder][whom] */
+    size_t friends[NODES_MAX]; /* the firewall still accepts datagrams from this many of the first
+                                  nodes */
+    bool held[NODES_MAX][NODES_MAX]; /* held streams: [holder][peer] */
     size_t count;
     struct packet *packets;
     size_t packet_count;
     size_t sent;
-    size_t datagrams[NODES_MAX]; /* sent to each */
-    size_t wakes[NODES_MAX];     /* because a time has come */
-    size_t resolves[NODES_MAX];  /* of what stands under join: */
-    size_t waits[NODES_MAX];     /* they said that they wait for other control nodes */
-    size_t warnings;             /* lines of the log */
-    size_t unreached;            /* those that say that a joiner is reached by nothing */
-    bool marked[NODES_MAX];      /* file `first_member` is in their data directories */
-    struct hm_buf reply;         /* the last one to a control connection */
+    size_t datagrams[NODES_MAX]; /* datagrams sent to each node */
+    size_t wakes[NODES_MAX];     /* wake-ups by timers */
+    size_t resolves[NODES_MAX];  /* resolutions of the `join` addresses */
+    size_t waits[NODES_MAX];     /* reports of waiting for other control nodes */
+    size_t warnings;             /* warnings in the log */
+    size_t unreached;            /* warnings about an unreachable joining node */
+    bool marked[NODES_MAX];      /* the data directory has the file `first_member` */
+    struct hm_buf reply;         /* the last reply on a control connection */
     bool as_owner;               /* commands come from root */
-    struct hm_buf enrolled;      /* what the last machine with a join token was told */
+    struct hm_buf enrolled;      /* the response to the last enrollment with a join token */
     enum hm_status enrolled_status;
-    struct hm_buf identities[NODES_MAX]; /* file `identity` of each, */
-    struct hm_buf lists[NODES_MAX];      /* and file `trusted`: the roles here have no others */
+    struct hm_buf identities[NODES_MAX]; /* each node's file `identity` */
+    struct hm_buf
+        lists[NODES_MAX]; /* each node's file `trusted`; these roles have no other files */
 };
 
 struct hm_addr addr_of(size_t number);
 void drain(struct cluster *cluster, size_t number);
-/* Makes and starts a node from what its disk holds. */
+/* Creates a node from the content of its disk, and starts it. */
 void boot(struct cluster *cluster, size_t number);
 size_t start(struct cluster *cluster, const char *name, const struct hm_module *module,
              bool bootstrap);
@@ -99,10 +101,9 @@ size_t instances(const struct cluster *cluster, size_t number, const char *servi
 void start_seven(struct cluster *cluster);
 size_t leader_of(const struct cluster *cluster);
 
-/* A command over the control socket of a node: what it answers is in `reply`, as soon as it does.
- */
+/* Sends a command to a node's control socket. `reply` receives the response when it arrives. */
 void tell(struct cluster *cluster, size_t number, const struct hm_message *message);
 void await_reply(struct cluster *cluster);
-/* Asserts what the answer is, and what its reason has in it. */
+/* Asserts the status of the response, and a substring of its reason. */
 void expect_answer(struct cluster *cluster, enum hm_status status, const char *reason);
 void do_on(struct cluster *cluster, size_t number, const struct hm_message *message);

@@ -18,11 +18,11 @@
 
 #define DNS       3u
 #define OTHER_DNS 4u
-#define HOST      5u               /* the intruder's */
+#define HOST      5u               /* the attacker's host */
 #define OTHER     6u               /* another host */
 #define OUTSIDE   (NODES_MAX - 1u) /* an address that no node has */
 
-/* What the receiver of a frame sees of its sender. */
+/* The sender of a frame, as the receiver sees it. */
 struct voice {
     struct hm_id id;
     struct hm_id key; /* none: the stream is not signed */
@@ -45,7 +45,7 @@ static inline struct voice voice_of(const struct cluster *cluster, size_t number
     return (struct voice){id_of(cluster, number), key_of(cluster, number)->id, addr_of(number)};
 }
 
-/* With the id and from the address of member `as`, and the key of the intruder's host. */
+/* Returns a sender with the ID and address of member `as`, and the key of the attacker's host. */
 static inline struct voice in_name_of(const struct cluster *cluster, size_t as)
 {
     return (struct voice){id_of(cluster, as), key_of(cluster, HOST)->id, addr_of(as)};
@@ -65,7 +65,7 @@ static inline struct voice unknown_peer(uint16_t number)
     return (struct voice){hm_node_key_name(&key, (struct hm_id){{1}}), key.id, addr_of(OUTSIDE)};
 }
 
-/* With `next` in the same frame, unless it is NULL. */
+/* Sends a message, and `next` in the same frame unless `next` is NULL. */
 static inline void say_both(struct cluster *cluster, size_t to, struct voice from,
                             const struct hm_message *message, const struct hm_message *next)
 {
@@ -124,8 +124,8 @@ static inline struct hm_event next_event(const struct cluster *cluster, size_t t
                              .body = hm_buf_view(body)};
 }
 
-/* Gives a node a false view, as another consumer can while no control node answers. The event has
- * the signature of a control node, which is the short way there. */
+/* Gives a node a false view, as another consumer can while no control node responds. As a
+ * shortcut, the event has a control node's signature. */
 static inline void mislead(struct cluster *cluster, size_t to, struct voice from, uint8_t feed,
                            const struct hm_message *message)
 {
@@ -136,7 +136,8 @@ static inline void mislead(struct cluster *cluster, size_t to, struct voice from
     say(cluster, to, from, &HM_MSG(feed_event, .feed = feed, .event = event));
 }
 
-/* An empty config in the last version that there is, in `bytes`. Unsigned if `signer` is NULL. */
+/* Encodes an empty config with the highest possible version into `bytes`. The config is unsigned
+ * if `signer` is NULL. */
 static inline struct hm_host_state last_config(const struct cluster *cluster, struct hm_id host,
                                                const struct hm_node_key *signer,
                                                struct hm_buf *bytes)
@@ -154,13 +155,14 @@ static inline bool serves_last_config(const struct cluster *cluster, size_t numb
     return known && known->version.boot == INT64_MAX;
 }
 
-/* As the leader has it; NULL: it is no member. */
+/* Returns the leader's entry for a member, or NULL if the node is not a member. */
 static inline const struct hm_member *member_with(const struct cluster *cluster, struct hm_id id)
 {
     return hm_members_find(&view_of(cluster, leader_of(cluster))->members, &id);
 }
 
-/* Has the key a permit that counts, with this role? NULL: with any. */
+/* Returns true if the key has a valid authorization for this role, or for any role if `role` is
+ * NULL. */
 static inline bool is_permitted(const struct cluster *cluster, struct hm_id key, const char *role)
 {
     HM_LOCAL(hm_arena, arena);
@@ -184,7 +186,7 @@ static inline struct hm_message join_of(const struct cluster *cluster, struct vo
                              .feature = HM_FEATURE_LEVEL});
 }
 
-/* Runs a command on the leader; `role` may be NULL. Its answer is to be awaited. */
+/* Sends a command to the leader; `role` may be NULL. The caller must wait for the response. */
 static inline void command(struct cluster *cluster, uint8_t what, const char *name,
                            const char *role)
 {
@@ -194,7 +196,7 @@ static inline void command(struct cluster *cluster, uint8_t what, const char *na
                  .roles_count = role != NULL, .timeout_ms = 5000));
 }
 
-/* Does a node send whatever it has to who has this id and key? */
+/* Returns true if a node sends unrestricted data to the peer with this ID and key. */
 static inline bool is_told_all(const struct hm_node *node, const struct hm_id *id,
                                const struct hm_id *key)
 {
@@ -224,7 +226,7 @@ static inline void set_control_down(struct cluster *cluster, bool is_down)
     cluster->dead[0] = cluster->dead[1] = cluster->dead[2] = is_down;
 }
 
-/* Kills two control nodes. Returns the third, which has been alone for long. */
+/* Kills two control nodes, and waits until the third has noticed. Returns the third node. */
 static inline size_t lose_quorum(struct cluster *cluster)
 {
     cluster->dead[1] = cluster->dead[2] = true;

@@ -1,4 +1,4 @@
-/* Tests of one program, by cmocka: it runs them in the order in which they stand in its file. */
+/* Defines the tests of one program. cmocka runs them in the order of their definitions. */
 #pragma once
 
 #include <setjmp.h>
@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-/* `TEST(name) {..}` is a test, and `TEST(name, set_up, tear_down) {..}` one with these functions of
- * cmocka around it: `*given` is what set_up has left in its argument. */
+/* `TEST(name) {..}` defines a test. `TEST(name, set_up, tear_down) {..}` adds cmocka's fixture
+ * functions, and `*given` is then the state that set_up has stored. */
 #define TEST(name, ...)                                          \
     static void name(void **given);                              \
     __attribute__((constructor)) static void add_##name(void)    \
@@ -19,6 +19,6 @@
 
 void test_add(struct CMUnitTest test);
 
-/* A program may have these: they run before its first test, and after its last. */
+/* Optional functions that run before the program's first test and after its last test. */
 int set_up_all(void **) __attribute__((weak));
 int tear_down_all(void **) __attribute__((weak));

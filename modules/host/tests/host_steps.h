@@ -1,4 +1,4 @@
-/* What tests of role host do and expect. */
+/* Actions and assertions for the tests of the host role. */
 #pragma once
 
 #include "core/wire/tags.h"
@@ -20,8 +20,8 @@ static inline void start(struct hm_module_ctx *ctx, const char *yaml)
     }
 }
 
-/* Tells whether the services that were published last are these, as "web:80 vhost *" where + is
- * passing, - failing, x closed, ? not checked yet, and * draining. */
+/* Asserts the services that were last published, in the form "web:80 vhost *". The marks are +
+ * for passing, - for failing, x for closed, ? for not yet checked, and * for draining. */
 static inline void expect_services(struct hm_module_ctx *ctx, const char *expected)
 {
     struct hm_arena arena = {0};

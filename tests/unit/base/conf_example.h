@@ -1,5 +1,5 @@
-/* Schemas of modules with every type and shape, for test_conf and fuzz_conf. The one of role host
- * is the real one. */
+/* Module schemas with every type and shape, for test_conf and fuzz_conf. The host role's schema
+ * is the real schema. */
 #pragma once
 
 #include "core/conf/node_settings.h"
@@ -74,7 +74,7 @@ static const struct hm_conf_key example_store_keys[] = {
 };
 static const struct hm_conf_schema example_store = EXAMPLE_SCHEMA(example_store_keys, "A store.");
 
-/* Everything is loaded but `store`. */
+/* Returns a schema in which all modules except `store` are loaded. */
 static inline const struct hm_conf_schema *example_schema(struct hm_arena *arena)
 {
     static const struct hm_conf_extension parts[] = {

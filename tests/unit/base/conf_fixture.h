@@ -9,7 +9,7 @@
 
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
-/* Keys that every file needs, so that an example can be about something else: 2 lines. */
+/* Two lines with the keys that every configuration requires. */
 #define NEEDED "key_file: /k\nroles: [host]\n"
 
 struct fixture {

@@ -30,14 +30,15 @@ struct dns_ask {
     bool tcp;
 };
 
-/* The wire form of a question; the caller frees it with LDNS_FREE. */
+/* Returns a query in wire format. The caller frees it with LDNS_FREE. */
 uint8_t *dns_question(const struct dns_ask *ask, size_t *size);
 
-/* Asks in process; asserts that the answer parses. The caller frees it with ldns_pkt_free. */
+/* Runs a query in this process, and asserts that the response parses. The caller frees the
+ * response with ldns_pkt_free. */
 ldns_pkt *dns_asked(struct dns_fixture *fixture, const struct dns_ask *ask);
 
-/* Answers raw bytes; the size of the answer that is in fixture->out. */
+/* Runs a raw query. Returns the size of the response in fixture->out. */
 size_t dns_raw(struct dns_fixture *fixture, const uint8_t *packet, size_t size);
 
-/* The i-th record of a list as text, in a static buffer, blanks single. */
+/* Returns record `i` of a list as text with single spaces, in a static buffer. */
 const char *dns_rr_text(const ldns_rr_list *list, size_t i);

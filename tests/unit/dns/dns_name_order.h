@@ -4,8 +4,8 @@
 
 #include "dns_processor/wire/name.h"
 
-/* Where the labels of a name in wire form begin, without the root label; returns how many there
- * are. */
+/* Finds the offsets of the labels of a name in wire format, except the root label. Returns their
+ * number. */
 static inline size_t find_labels(struct hm_bytes name, uint8_t starts[HM_DNS_LABELS_MAX])
 {
     size_t count = 0;
@@ -15,7 +15,7 @@ static inline size_t find_labels(struct hm_bytes name, uint8_t starts[HM_DNS_LAB
     return count;
 }
 
-/* Labels are compared from the last one on; a name comes before those below it. */
+/* Compares labels from right to left. A name sorts before its subdomains. */
 static inline int dns_name_order(struct hm_bytes a, struct hm_bytes b)
 {
     uint8_t a_starts[HM_DNS_LABELS_MAX], b_starts[HM_DNS_LABELS_MAX];

@@ -14,9 +14,9 @@
 
 extern const struct hm_module hm_module;
 
-#define TOKEN 7u /* of all requests */
+#define TOKEN 7u /* the token of every request */
 
-/* For the node's thread, from any other. */
+/* A callback that another thread has posted to the node's thread. */
 struct post {
     void (*run)(struct hm_module_ctx *ctx, void *argument);
     void *argument;
@@ -31,19 +31,19 @@ struct hm_module_ctx {
     hm_ms wake;
     struct hm_buf details;
     struct hm_buf logs;
-    struct hm_buf write;     /* what is to be written */
-    hm_ms deadline;          /* of that */
-    struct hm_buf answer;    /* the last one */
-    struct hm_buf body;      /* of that */
-    struct hm_buf kept;      /* the file that was kept last */
-    struct hm_buf requested; /* what another node was asked last */
+    struct hm_buf write;     /* the pending write */
+    hm_ms deadline;          /* deadline of the pending write */
+    struct hm_buf answer;    /* the last response */
+    struct hm_buf body;      /* body of the last response */
+    struct hm_buf kept;      /* the last saved file */
+    struct hm_buf requested; /* the last request to another node */
     struct hm_id asked_node;
     uint64_t asks;
     uint64_t writes;
-    uint64_t index;        /* of the last event */
-    const char *requester; /* role of the node that asks; NULL: a command */
+    uint64_t index;        /* index of the last event */
+    const char *requester; /* role of the requesting node; NULL: a command */
     bool is_simulated;     /* there are no threads */
-    pthread_mutex_t lock;  /* protects the posts; all zero is a valid one */
+    pthread_mutex_t lock;  /* protects the posts; a zeroed mutex is valid */
     pthread_cond_t posted;
     struct post posts[64];
     size_t post_count;
@@ -56,12 +56,12 @@ struct hm_catalog {
     struct hm_label tag;
     bool has_host;
     bool healthy;
-    bool has_records;      /* virtual hosts are those of the records */
+    bool has_records;      /* virtual hosts come from the records */
     uint8_t drained_nginx; /* last byte of the address of a consumer; 0: none */
-    bool suspects_nginx;   /* that one is suspected, not drained */
-    bool claims_nginx;     /* another host says that this one is well */
-    uint16_t nginx_port;   /* of 127.0.0.2, beside 127.0.0.3 at port 80; 0: there are none */
-    size_t *vhosts_asked;  /* counts the virtual hosts that were asked about, unless NULL */
+    bool suspects_nginx;   /* that consumer is suspected instead of drained */
+    bool claims_nginx;     /* another host reports that consumer as healthy */
+    uint16_t nginx_port;   /* port at 127.0.0.2; 127.0.0.3 uses port 80; 0: no nginx nodes */
+    size_t *vhosts_asked;  /* counts lookups of virtual hosts, unless NULL */
 };
 
 extern struct hm_catalog catalog;
@@ -72,48 +72,49 @@ struct running {
     const struct hm_conf_node *section;
     struct hm_module_ctx ctx;
     int fd;         /* connected to the server */
-    bool quiet;     /* records are put without telling the module of each */
-    bool are_hosts; /* consumers that are put have role host, too */
+    bool quiet;     /* records are stored without notifying the module */
+    bool are_hosts; /* new consumers also have the host role */
 };
 
-/* Reads a section; asserts that it is one. */
+/* Parses a configuration section, and asserts that it is valid. */
 void read_section(struct running *running, const char *text);
 void end_section(struct running *running);
 uint16_t free_port(void);
 void start(struct running *running, uint16_t port, const char *more);
 void stop(struct running *running);
-/* Answers follow all changes when this returns. What asks or looks below does so itself. */
+/* Waits until the answers reflect all changes. The query functions below call this function
+ * themselves. */
 void settle(struct running *running);
-/* Waits until this is true. */
+/* Waits until a condition is true. */
 struct hm_dns;
 void wait_until(struct running *running, bool (*is_done)(struct hm_dns *dns));
-/* Asks over UDP; for ldns_pkt_free. */
+/* Sends a query over UDP. Free the response with ldns_pkt_free. */
 ldns_pkt *ask_dns(struct running *running, const char *name, ldns_rr_type type);
-/* The same; asserts the rcode, and the text of the first record unless it is NULL. */
+/* Sends a query, and asserts the rcode and, unless the expected text is NULL, the first record. */
 void expect(struct running *running, const char *name, ldns_rr_type type, int rcode,
             const char *first);
 void change(struct running *running, enum hm_change_kind kind, const char *name);
-/* As an event does: the record, then the note. */
+/* Stores a record and notifies the module, like a committed event. */
 void put_record(struct running *running, const char *scope, const char *key, struct hm_bytes value);
-/* A consumer at 127.0.0.`id`. */
+/* Adds a consumer at 127.0.0.`id`. */
 void put_consumer(struct running *running, uint8_t id, const char *name, const char *role,
                   bool failed);
-/* A dns node records that it names a zone: "ZONE NODE". */
+/* Records that a DNS node has a zone in its configuration. The key is "ZONE NODE". */
 void put_namer(struct running *running, const char *key);
-/* The same, and where it answers; NULL ends the list. */
+/* Like put_namer, with a NULL-terminated list of the node's listen addresses. */
 void put_listening_namer(struct running *running, const char *key, const char *const *addresses);
 const struct hm_record *find(const struct running *running, const char *scope, const char *key);
-/* Asks the module a message of role dns; frees `body`. */
+/* Sends a request of the dns role to the module, and frees `body`. */
 void ask_role(struct running *running, uint32_t number, struct hm_buf *body);
-/* The write under way is decided: its changes come as events, its answer too. */
+/* Commits the pending write, and delivers its events and its response. */
 enum hm_status decide(struct running *running);
 void commit(struct running *running);
 void expect_fact(struct running *running, const char *fact);
 void put_vhost(struct running *running, const char *name, uint64_t index);
 void set_catalog(void);
-/* A reload with other zones, as the node does it. */
+/* Reloads the module with different zones. */
 void reload(struct running *running, const char *zones);
-/* Settings that somebody else committed. */
+/* Stores zone settings as if another node had committed them. */
 void put_zone(struct running *running, const char *name, uint32_t ttl_service,
               struct hm_zone_prefix *reverse);
 void complete(struct running *running);

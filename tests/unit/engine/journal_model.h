@@ -24,25 +24,25 @@ struct outcome {
     struct model model;
     char error[512];
     char report[512];
-    size_t segments_read; /* whole */
-    size_t reads;         /* of them, or of their headers */
+    size_t segments_read; /* complete segments */
+    size_t reads;         /* reads of segments or their headers */
 };
 
-/* As from a real disk: segments are read when they are asked for. */
+/* Recovers a journal as from a real disk, reading segments on demand. */
 void model_recover_into(struct hm_journal *journal, const struct disk *disk, struct outcome *out);
-/* The disk fails at that read (from 1), or never (0). */
+/* The same, but read number `fails_at` (from 1) fails. With 0, no read fails. */
 void model_recover_failing(struct hm_journal *journal, const struct disk *disk, size_t fails_at,
                            struct outcome *out);
-/* Into a journal of its own. */
+/* Recovers into a temporary journal. */
 void model_recover(const struct disk *disk, struct outcome *out);
-/* What is recovered of log 0 is its snapshot up to `snapshot`, and entries up to `last`. */
+/* Asserts that log 0 recovers with a snapshot up to `snapshot`, and entries up to `last`. */
 void model_expect(const struct disk *disk, uint64_t snapshot, uint64_t last);
 
-/* One entry of 1,000 bytes in log 0; its index is its number too. */
+/* Writes one entry of 1,000 bytes to log 0. The index is also the write's number. */
 void model_write_entry(struct hm_journal *journal, uint64_t index);
-/* So many of them, each durable before the next. */
+/* Writes several entries, and makes each entry durable before the next. */
 void model_write_entries(struct hm_journal *journal, struct disk *disk, uint64_t first,
                          uint64_t last);
-/* An empty one of log 0. */
+/* Writes an empty snapshot of log 0. */
 void model_write_snapshot(struct hm_journal *journal, uint64_t last_index, uint64_t last_term,
                           uint64_t number);

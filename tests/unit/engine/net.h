@@ -1,6 +1,5 @@
-/* A small simulated network for tests of engines: loss, delay and duplication from a seed, in
- * virtual time. Nodes are numbers; net_peer gives the identity of one, and net_node finds it
- * again. */
+/* A small simulated network for engine tests, with seeded loss, delay and duplication in virtual
+ * time. Nodes are numbers: net_peer returns a node's identity, and net_node returns its number. */
 #pragma once
 
 #include "core/base/assert.h"
@@ -26,14 +25,14 @@ struct net {
     hm_ms delay_max_ms;
     struct net_packet *packets;
     size_t count;
-    struct hm_arena arena; /* of the message last taken */
+    struct hm_arena arena; /* holds the last received message */
     uint64_t sent_bytes;
 };
 
 static inline struct hm_peer net_peer(size_t node)
 {
     struct hm_peer peer = {.addr = {4, {127, 0, 0, 1}, (uint16_t)(node + 1)}};
-    struct hm_random random; /* ids spread as real ones do, so that rings are random */
+    struct hm_random random; /* IDs are random like real IDs, so that the rings are random */
     hm_random_init(&random, node + 1);
     peer.id = hm_random_id(&random);
     peer.id.bytes[14] = (uint8_t)(node >> 8);
@@ -65,7 +64,7 @@ static inline void net_send(struct net *net, size_t from, size_t to, struct hm_b
     }
 }
 
-/* Takes a packet that is due, in any order; its message lives until the next call. */
+/* Receives any packet that is due. Its message is valid until the next call. */
 static inline bool net_take(struct net *net, size_t *from, size_t *to, struct hm_message *message)
 {
     for (size_t i = 0; i < net->count; i++) {

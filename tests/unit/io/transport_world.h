@@ -1,4 +1,4 @@
-/* Two transports on loopback, and strangers that connect to one. */
+/* Two transports on loopback, and unauthenticated peers that connect to them. */
 #pragma once
 
 #include "core/base/hash.h"
@@ -17,19 +17,19 @@
 
 #define GUARD_MS 20000
 
-/* One transport and what it told. */
+/* One transport, and the events that it has reported. */
 struct end {
     struct hm_transport *transport;
     struct hm_addr addr;
     struct hm_node_key key; /* see give_key */
     struct hm_id id;
     size_t datagrams;
-    size_t payloads; /* over streams */
+    size_t payloads; /* payloads received over streams */
     size_t bytes;
-    uint32_t crc; /* of all payloads over streams, in order */
+    uint32_t crc; /* checksum of all stream payloads, in order */
     uint64_t cluster;
     enum hm_seal_form form;
-    struct hm_id signer; /* of the last payload */
+    struct hm_id signer; /* signer of the last payload */
     struct hm_buf last;
     size_t ups;
     size_t downs;
@@ -39,7 +39,7 @@ struct end {
     hm_ms answer_ms; /* how long each payload keeps the thread busy */
 };
 
-/* A loop, two ends, and a guard that fails the test when what it waits for never comes. */
+/* An event loop, two endpoints, and a timer that fails the test if a wait does not finish. */
 struct world {
     uv_loop_t loop;
     uv_timer_t guard;
@@ -129,7 +129,7 @@ static inline void world_init(struct world *world)
     uv_timer_start(&world->guard, on_guard, GUARD_MS, 0);
 }
 
-/* With two ends that have the same key. */
+/* Starts two endpoints with the same key. */
 static inline void world_start(struct world *world, const struct hm_transport_limits *limits)
 {
     world_init(world);
@@ -149,7 +149,7 @@ static inline void world_fini(struct world *world)
     assert_int_equal(uv_loop_close(&world->loop), 0);
 }
 
-/* Turns the loop until the claim holds. */
+/* Runs the loop until the condition is true. */
 #define UNTIL(world, claim)                      \
     while (!(claim)) {                           \
         uv_run(&(world)->loop, UV_RUN_ONCE);     \
@@ -171,7 +171,7 @@ static inline void send_text(struct end *from, const struct hm_addr *to, bool st
     send_bytes(from->transport, to, stream, hm_bytes_of_text(text));
 }
 
-/* Makes a started end a node, with the key of this number. */
+/* Gives a started endpoint the node key with this number. */
 static inline void give_key(struct end *end, uint8_t number)
 {
     hm_node_key_init(&end->key, (uint8_t[HM_KEY_BYTES]){number});
@@ -204,7 +204,7 @@ static inline bool last_is(const struct end *end, const char *text)
     return hm_bytes_equal(hm_buf_view(&end->last), hm_bytes_of_text(text));
 }
 
-/* A blocking socket of a stranger, connected to an end. */
+/* Returns a blocking socket of an unauthenticated peer, connected to an endpoint. */
 static inline int unknown_peer(const struct hm_addr *to, int type)
 {
     struct sockaddr_storage name;

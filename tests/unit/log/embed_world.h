@@ -27,21 +27,21 @@ struct world {
     struct frame frames[FRAMES_MAX];
     size_t frame_count;
     struct host *hosts[HOSTS_MAX];
-    bool strangers; /* hosts may have been told of others, where nobody is: that gets lost */
+    bool strangers; /* hosts may have peers that do not exist; frames to them are dropped */
 };
 
-/* A list of texts, one per log: its state is all of them in order. */
+/* The state machine of each log: an ordered list of strings. */
 struct list {
     struct hm_buf text;
     uint64_t applied;
-    bool refuses_x; /* entries that begin with x */
+    bool refuses_x; /* rejects entries that begin with x */
 };
 
 struct host {
     struct world *world;
     int number;
-    bool cut;  /* no frame gets to it or away from it */
-    bool late; /* nor what its leader appends */
+    bool cut;  /* all frames to and from this host are dropped */
+    bool late; /* the leader's appends to this host are dropped */
     struct hivemind_server *server;
     struct hivemind_transport transport;
     struct hm_bytes received;
@@ -49,7 +49,7 @@ struct host {
     struct hivemind_participant *logs[2];
     struct hivemind_outcome outcomes[OUTCOMES_MAX];
     size_t outcome_count;
-    uint64_t pushed; /* index told last */
+    uint64_t pushed; /* the last delivered index */
     size_t gaps;
     struct hm_buf pushed_text;
 };
@@ -58,7 +58,7 @@ extern const struct hivemind_machine world_machine;
 
 const char *world_address(int number);
 struct hivemind_peer world_peer(int number);
-/* So many hosts with log 0, founded by them all and started. */
+/* Starts `hosts` hosts, which bootstrap log 0 together. */
 void world_start(struct world *world, int hosts);
 void world_end(struct world *world);
 /* A host without a log, not started. */
@@ -67,21 +67,21 @@ void world_remove(struct world *world, int number);
 /* Opens log 0 ("list") or 1 ("other") with the first hosts as its peers. */
 void world_open(struct host *host, int log, struct hivemind_log_config config, int peers);
 void world_step(struct world *world);
-/* What its list holds. */
+/* Returns the content of a host's list. */
 const char *world_text(struct host *host, int log);
 struct hivemind_state world_state(struct host *host, int log);
-/* NULL: nobody leads with a quorum. */
+/* Returns NULL if no leader has a quorum. */
 struct host *world_leader(struct world *world, int log);
-/* One that does not lead log 0, which somebody does. */
+/* Returns a follower of log 0, which must have a leader. */
 struct host *world_follower(struct world *world);
-/* Notes the outcome with the host that is its context. */
+/* Stores the outcome in the host that is the context. */
 void world_done(void *context, const struct hivemind_outcome *outcome);
 void world_submit(struct host *host, int log, const char *text);
-/* The same, until it is answered. */
+/* Submits an entry, and waits for the outcome. */
 void submit_and_wait(struct world *world, struct host *host, const char *text);
 bool world_all_have(struct world *world, int log, uint64_t index);
 
-/* Until `condition` holds, at most so many virtual milliseconds. */
+/* Runs until `condition` is true, with a deadline in virtual time. */
 #define WAIT(world, condition)                                                 \
     do {                                                                       \
         for (int waited_ = 0; !(condition) && waited_ < 60000; waited_ += 5) { \

@@ -1,4 +1,4 @@
-/* A process with logs, in which it is the only voter, and a disk that keeps everything. */
+/* A process that is the only voter of its logs, with a reliable disk. */
 #pragma once
 
 #include "core/base/memory.h"
@@ -10,12 +10,12 @@
 
 #define FILES_MAX 200
 
-/* ---- a state machine: the requests, one after the other ---- */
+/* ---- a state machine that concatenates its requests ---- */
 
 struct list {
     char text[256];
-    bool odd_refused; /* refuses what has an odd size */
-    char kept[256];   /* of a snapshot in pieces: what is not written yet */
+    bool odd_refused; /* rejects requests of odd size */
+    char kept[256];   /* the unwritten rest of an incremental snapshot */
 };
 
 static inline void list_apply(void *context, const struct hm_log_entry *entry,
@@ -72,7 +72,7 @@ static const struct hm_machine slow_machine = {.ends_sessions = true,
                                                .snapshot_begin = list_snapshot_begin,
                                                .snapshot_more = list_snapshot_more};
 
-/* ---- a process with logs, its only voter, and a disk that keeps what it is given ---- */
+/* ---- the process and its disk ---- */
 
 struct process {
     struct hm_logs *logs;
@@ -87,7 +87,7 @@ struct process {
     bool disk_works;
     uint32_t useless;    /* a log that is not opened; 0: none */
     bool is_roomy;       /* its journal has the size of a node's */
-    struct hm_keep keep; /* not zero: log 1 is a list that keeps so much */
+    struct hm_keep keep; /* if not zero, log 1 is a list with this retention */
     bool is_slow;        /* snapshots are written in pieces */
 };
 
@@ -164,7 +164,7 @@ static inline bool use_log(void *context, uint32_t log, struct hm_participant_co
     return log == 0 || log != process->useless;
 }
 
-/* The first time it founds both logs; later it finds them in its files. */
+/* Bootstraps both logs at the first start, and loads them from the files at later starts. */
 static inline void start(struct process *process)
 {
     struct hm_buf error = {0};

@@ -13,7 +13,7 @@ static inline void draft_endpoint(struct hm_draft *draft, const char *addr, uint
     hm_draft_add(draft, &endpoint);
 }
 
-/* Shows the service with what the draft holds, and empties that. */
+/* Publishes the service with the draft's content, and clears the draft. */
 static inline enum hm_status put_service(struct hm_writer *writer, const char *name,
                                          struct hm_draft *draft)
 {
@@ -42,7 +42,7 @@ static inline struct hm_route_key key_of(enum hm_route_kind kind, const char *na
     return key;
 }
 
-/* False: not there. */
+/* Returns false if the route does not exist. */
 static inline bool find_route(const struct hm_table *table, enum hm_route_kind kind,
                               const char *name, struct hm_route *out)
 {

@@ -5,9 +5,9 @@
 #include "core/state/state.h"
 
 #define CLUSTER         77u
-#define FOUNDED_RECORDS 2u /* the authorization record of the founder, and the entry of its key */
-#define FOUNDED_EVENTS  5u /* the epoch, the founder, and three changes of its authorization */
-/* As vhost_reservations.c and consumers.c promise it. */
+#define FOUNDED_RECORDS 2u /* the first node's authorization record and key entry */
+#define FOUNDED_EVENTS  5u /* the epoch, the first node, and three authorization changes */
+/* The limits that vhost_reservations.c and consumers.c guarantee. */
 #define RESERVED_MS          (24u * 3600u * 1000u)
 #define TAKEOVER_MS          60000u
 #define RESERVED_MAX         16384u
@@ -22,7 +22,8 @@ struct hm_outcome apply(struct hm_state *state, uint8_t session, uint64_t seq,
 struct hm_member member_of(uint8_t number, const char *name);
 struct hm_outcome join(struct hm_state *state, uint8_t number, const char *name);
 struct hm_state *founded(void);
-/* The leader finds that what was to be kept until `time_ms` is over; log time is that then. */
+/* Applies the leader's request to release everything that expires by `time_ms`, which becomes
+ * the log time. */
 struct hm_outcome release_at(struct hm_state *state, uint64_t time_ms);
 struct hm_outcome change_host(struct hm_state *state, uint8_t number, uint64_t seq,
                               const char *vhost, const char *service);
