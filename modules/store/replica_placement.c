@@ -121,14 +121,14 @@ static void run_open(struct hm_store_job *job)
 
 static void record_open(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (ctx && job->why.size) {
+    if (job->why.size) {
         hm_module_log(ctx, HM_LOG_ERROR, "dataset corrupt", "dataset=%s moved_to=%s.damaged",
                       job->dataset->name.text, job->files->path);
-    } else if (ctx && job->status != HM_OK && job->dataset->status != job->status) {
+    } else if (job->status != HM_OK && job->dataset->status != job->status) {
         hm_module_log(ctx, HM_LOG_ERROR, "cannot open dataset", "dataset=%s file=%s reason=\"%s\"",
                       job->dataset->name.text, job->files->path, hm_status_text(job->status));
     }
-    if (ctx && job->status != HM_OK) {
+    if (job->status != HM_OK) {
         job->dataset->status = job->status;
         job->dataset->is_ready = false;
         job->dataset->index = 0; /* try again */

@@ -242,12 +242,12 @@ void hm_store_finish_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *
 
 void hm_store_saved(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (ctx && job->status == HM_OK) {
+    if (job->status == HM_OK) {
         job->until = hm_module_now(ctx) + PUSH_MS;
         job->next = job->dataset->saving;
         job->dataset->saving = job;
         hm_store_finish_writes(ctx, job->dataset);
-    } else if (ctx && job->status == HM_NOT_READY) {
+    } else if (job->status == HM_NOT_READY) {
         hm_store_forward_job(ctx, job);
     } else {
         hm_store_end(ctx, job);
@@ -270,7 +270,7 @@ static void on_pushed(struct hm_module_ctx *ctx, struct hm_store_job *job,
 static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *push)
 {
     struct hm_store_dataset *dataset = push->dataset;
-    for (size_t i = 0; ctx && i < dataset->record.dataset.replicas_count; i++) {
+    for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
         if (i != dataset->own && !dataset->peers[i].is_offline) {
             struct hm_store_job *job = hm_store_job_new(dataset, NULL, NULL);
             job->peer = i;
@@ -332,7 +332,7 @@ static void queue_peer_request(struct hm_module_ctx *ctx, struct hm_store_job *j
 /* Finishes a push. A push that arrives after a gap waits until the missing changes are pulled. */
 static void end_push(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (!ctx || job->status != HM_CONFLICT || hm_module_now(ctx) >= job->until) {
+    if (job->status != HM_CONFLICT || hm_module_now(ctx) >= job->until) {
         hm_store_end(ctx, job);
         return;
     }
@@ -357,28 +357,25 @@ static void end_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     struct hm_store_dataset *dataset = job->dataset;
     job->pulls_again &= job->status == HM_OK; /* do not loop on a failing commit */
-    if (ctx) {
-        dataset->is_pulling = false;
-        dataset->is_refused = job->was_refused;
-        if (job->status == HM_OK && !job->pulls_again) {
-            dataset->peers[job->peer].whole_ms = hm_wall_ms();
-            dataset->behind_until = 0;
+    dataset->is_pulling = false;
+    dataset->is_refused = job->was_refused;
+    if (job->status == HM_OK && !job->pulls_again) {
+        dataset->peers[job->peer].whole_ms = hm_wall_ms();
+        dataset->behind_until = 0;
+    }
+    if (job->pulls_again) {
+        if (!dataset->is_ready && hm_wall_ms() < dataset->opened_ms + CATCH_UP_MS) {
+            dataset->behind_until = hm_module_now(ctx) + BEHIND_MS;
         }
-        if (job->pulls_again) {
-            if (!dataset->is_ready && hm_wall_ms() < dataset->opened_ms + CATCH_UP_MS) {
-                dataset->behind_until = hm_module_now(ctx) + BEHIND_MS;
-            }
-            hm_store_pull(ctx, dataset, job->peer);
-        } else if (dataset->is_healing || job->status == HM_TIMEOUT) {
-            dataset->is_healing =
-                job->status == HM_TIMEOUT; /* keep polling while a peer is offline */
-            hm_store_exchange(ctx, dataset);
-        }
-        while (!job->pulls_again && dataset->missed) {
-            struct hm_store_job *missed = dataset->missed;
-            dataset->missed = missed->next;
-            hm_store_add_job(ctx, missed);
-        }
+        hm_store_pull(ctx, dataset, job->peer);
+    } else if (dataset->is_healing || job->status == HM_TIMEOUT) {
+        dataset->is_healing = job->status == HM_TIMEOUT; /* keep polling while a peer is offline */
+        hm_store_exchange(ctx, dataset);
+    }
+    while (!job->pulls_again && dataset->missed) {
+        struct hm_store_job *missed = dataset->missed;
+        dataset->missed = missed->next;
+        hm_store_add_job(ctx, missed);
     }
     hm_store_job_free(job);
 }
@@ -395,14 +392,12 @@ static void on_pulled(struct hm_module_ctx *ctx, struct hm_store_job *job,
 
 static void send_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (ctx && job->status == HM_OK) {
+    if (job->status == HM_OK) {
         hm_store_call(ctx, job, HM_STORE_REQUEST_PULL, hm_buf_view(&job->body),
                       job->dataset->peers[job->peer].is_offline ? AWAY_MS : PULL_MS, on_pulled);
         return;
     }
-    if (ctx) {
-        job->dataset->is_pulling = false;
-    }
+    job->dataset->is_pulling = false;
     hm_store_job_free(job);
 }
 
@@ -435,7 +430,7 @@ void hm_store_exchange(struct hm_module_ctx *ctx, struct hm_store_dataset *datas
 static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     struct hm_store_dataset *dataset = job->dataset;
-    if (ctx && job->files == dataset->files) {
+    if (job->files == dataset->files) {
         bool is_only = dataset->record.dataset.replicas_count == 1;
         bool is_whole = true;
         for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {

@@ -328,14 +328,14 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     const struct hm_store_read *read = &job->message.store_read;
     struct hm_bytes key = read->single ? read->key : read->after.size ? read->after : read->before;
-    if (ctx && job->status == HM_TIMEOUT) {
+    if (job->status == HM_TIMEOUT) {
         read_slowly(ctx, job);
         return;
     }
-    if (ctx && job->status == HM_DAMAGED && job->files && job->files == job->dataset->files) {
+    if (job->status == HM_DAMAGED && job->files && job->files == job->dataset->files) {
         hm_store_add_job(ctx, hm_store_job_new(job->dataset, run_note_damage, hm_store_end));
     }
-    if (ctx && !is_answer(job->status)) {
+    if (!is_answer(job->status)) {
         hm_store_forward_job(ctx, job);
         return;
     }
@@ -360,12 +360,11 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
  * be replicating, so the write is retried for a short time. */
 static void end_positions(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (ctx && job->status == HM_OK) {
+    if (job->status == HM_OK) {
         job->run = run_write;
         job->done = hm_store_saved;
         hm_store_add_job(ctx, job);
-    } else if (ctx && job->status == HM_NOT_FOUND &&
-               hm_module_now(ctx) < job->called_at + BEHIND_MS) {
+    } else if (job->status == HM_NOT_FOUND && hm_module_now(ctx) < job->called_at + BEHIND_MS) {
         hm_buf_clear(&job->why);
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;

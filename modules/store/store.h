@@ -74,8 +74,8 @@ struct hm_store_dataset {
 struct hm_store_job {
     struct hm_store_job *next;             /* in a worker queue or a wait list */
     void (*run)(struct hm_store_job *job); /* runs in the worker thread; may be NULL */
-    /* Runs in the node's thread after the batch, and frees the job. `ctx` is NULL if the node
-     * has stopped. */
+    /* Runs in the node's thread after the batch, and frees the job. If the node has stopped, the
+     * job is freed without this call. */
     void (*done)(struct hm_module_ctx *ctx, struct hm_store_job *job);
     struct hm_store_dataset *dataset;
     struct hm_store_files *files;

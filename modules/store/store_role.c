@@ -78,7 +78,7 @@ void hm_store_add_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 void hm_store_end(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
-    if (ctx && job->token) {
+    if (job->token) {
         hm_module_reply(ctx, job->token,
                         &(struct hm_reply){.status = job->status,
                                            .reason = hm_buf_view(&job->why),

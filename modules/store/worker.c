@@ -9,13 +9,17 @@
 static void end_job(struct hm_module_ctx *ctx, void *argument)
 {
     struct hm_store_job *job = argument;
-    job->done(ctx, job);
+    if (ctx) {
+        job->done(ctx, job);
+    } else {
+        hm_store_job_free(job); /* the node has stopped, and the job's dataset is already freed */
+    }
 }
 
 void hm_worker_post(struct hm_worker *worker, struct hm_store_job *job)
 {
     if (!hm_module_post(worker->ctx, end_job, job)) {
-        job->done(NULL, job);
+        hm_store_job_free(job);
     }
 }
 
