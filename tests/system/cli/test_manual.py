@@ -67,7 +67,7 @@ def test_limits():
     """docs/reference/limits.md has the numbers of the source."""
     defined = {}
     for folder in ("core", "dns_processor", "modules", "ngx_hivemind"):
-        for path in (ROOT / folder).rglob("*.[ch]"):
+        for path in [*(ROOT / folder).rglob("*.[ch]"), *(ROOT / folder).rglob("*.def")]:
             text = re.sub(r"/\*.*?\*/|\\\n", "", path.read_text(), flags=re.S)
             defined.update(re.findall(r"^#define +(\w+_MAX|\w+_WINDOW) +(.+)", text, re.M))
     pages = "".join(path.read_text() for path in [ROOT / "docs/reference/limits.md", *ROOT.glob("modules/*/README.md")])
