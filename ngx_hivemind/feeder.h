@@ -22,7 +22,7 @@ struct hm_feeder_config {
     size_t join_count;
     struct hm_addr advertise; /* none: the node determines its address */
     int udp, tcp;             /* bound to one address, `tcp` listening; taken over by the feeder */
-    int control;              /* of hm_control_listen, taken over by the feeder; -1: none */
+    int control; /* descriptor of hm_control_listen, taken over by the feeder; -1: none */
     struct hm_endpoint_counts *counts; /* for the figures of routers; or NULL */
     bool hidden;                       /* exclude this nginx from DNS answers for sites */
     bool certificates;                 /* a server uses the cluster's certificates */

@@ -25,7 +25,7 @@ struct ngx_hivemind_conf {
     ngx_str_t key_file;
     ngx_str_t token_file;
     ngx_str_t socket; /* path of the control socket; empty until the default is set */
-    ngx_array_t join; /* of char *, NUL-terminated */
+    ngx_array_t join; /* array of char *, NUL-terminated */
     struct hm_addr listen;
     struct hm_addr advertise;
     ngx_str_t state;

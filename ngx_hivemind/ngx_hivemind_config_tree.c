@@ -6,7 +6,7 @@
 #include <glob.h>
 
 #define FILE_BYTES_MAX (64u << 20)
-#define DEPTH_MAX      32 /* of blocks and included files together */
+#define DEPTH_MAX      32 /* depth of blocks and included files together */
 
 /* The read position in one file. */
 struct parser {

@@ -47,7 +47,7 @@ static struct node {
     bool broken;
     struct hm_timer *leave; /* NULL until nginx tells the node to leave */
     bool impatient;
-    hm_ms waiting_since; /* for the previous process; 0: not waiting */
+    hm_ms waiting_since; /* start of the wait for the previous process; 0: not waiting */
     hm_ms followed_at;
 } node;
 

@@ -13,7 +13,7 @@
 
 /* Beyond these limits, the value of a variable counts as unknown. */
 #define EXPANSION_DEPTH_MAX 16
-#define EXPANSIONS_MAX      100000 /* for one server */
+#define EXPANSIONS_MAX      100000 /* limit for one server */
 
 /* Stands for text that is known only at run time. A target with this text is a pattern for
  * fnmatch(3). */
@@ -32,7 +32,7 @@ struct listener {
 struct search {
     ngx_pool_t *pool;
     const struct ngx_hivemind_directive *stream; /* the first directive in the block */
-    ngx_array_t listeners;                       /* of struct listener */
+    ngx_array_t listeners;                       /* array of struct listener */
     const struct ngx_hivemind_directive *server; /* the server that is being checked */
     size_t expansions;                           /* so far, for this server */
 };

@@ -66,7 +66,7 @@ struct ngx_hivemind_peer {
     uint64_t kind;      /* distinguishes reusable connections to the same endpoint */
     struct hm_balance_tries tries;
     bool under_way;
-    bool waits;                        /* for an endpoint */
+    bool waits;                        /* waiting for an endpoint */
     bool questioned;                   /* TCP keepalive probes are enabled */
     ngx_queue_t queue;                 /* link in the in-flight list */
     ngx_msec_t since;                  /* when it was sent to the current endpoint */

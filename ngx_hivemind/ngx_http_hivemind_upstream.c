@@ -45,7 +45,7 @@ struct request {
     struct ngx_hivemind_peer peer; /* first, so that the pointers are interchangeable */
     const struct upstream_conf *conf;
     ngx_http_request_t *r;
-    const ngx_http_upstream_t *upstream; /* of `r` */
+    const ngx_http_upstream_t *upstream; /* upstream of `r` */
     uint64_t session;                    /* key in the TLS session cache: endpoint and `kind` */
     ngx_uint_t tries_left;               /* nginx's remaining tries, including this one */
     ngx_table_elt_t *set_cookie;         /* the last Set-Cookie header added; or NULL */

@@ -97,7 +97,7 @@ struct hm_route {
     enum hm_route_kind kind;
     bool gone;
     uint8_t name_size;                 /* at least 1 */
-    uint8_t service_size;              /* of hm_route_service */
+    uint8_t service_size;              /* size of hm_route_service */
     uint32_t endpoint_count;           /* passing endpoints first, then suspect, then draining
                                           ones; each by address */
     uint32_t counts[HM_TABLE_STATES];  /* by state */

@@ -73,7 +73,7 @@ int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms);
 /* ---- command_line.c: commands and groups ---- */
 
 #define HM_COMMAND_ARGUMENTS_MAX 32
-#define HM_COMMAND_OPTIONS_MAX   24 /* without the common ones */
+#define HM_COMMAND_OPTIONS_MAX   24 /* excludes the common options */
 
 /* The parsed command line. */
 struct hm_given {

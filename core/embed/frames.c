@@ -28,7 +28,7 @@ static struct embed_line *line_to(struct hivemind_server *server, const struct h
     struct embed_line *found =
         HM_FIND(server->lines, server->line_count, line, hm_addr_equal(&line->addr, addr));
     if (!found) {
-        server->line_count %= LINES_MAX; /* at the limit, forget all and reconnect */
+        server->line_count %= LINES_MAX; /* a full table is cleared; peers reconnect */
         found = &HM_APPEND(server->lines, server->line_count);
         *found = (struct embed_line){.addr = *addr};
     }

@@ -28,11 +28,11 @@
 #define VOICES_MAX       32u   /* observers of an inquiry */
 #define ROUNDS_MAX       4u    /* rounds before an inquiry without reports closes */
 #define TOGETHER_MS      1600u /* maximum wait for other decisions to share a batch */
-#define APART_MS         100u  /* between two batches */
+#define APART_MS         100u  /* interval between two batches */
 #define UNSETTLED_MS     4000u /* maximum wait of a disputed decision for others */
 #define UNSETTLED_ROUNDS 8u    /* rounds during which a disputed inquiry is awaited */
 #define REPORT_AGAIN_MS  1000u
-#define LOOK_MS          50u /* between two ticks */
+#define LOOK_MS          50u /* interval between two ticks */
 /* Maximum suspicions relayed per inquiry. More would not shorten the observers' timeouts. */
 #define RELAYED_MAX 4u
 

@@ -29,9 +29,9 @@ struct hm_failure_decision_config {
     size_t (*controls)(void *context, struct hm_peer *out, size_t most);
     /* Looks up the address of a member. Returns false if the node is not a member. */
     bool (*member)(void *context, const struct hm_id *id, struct hm_peer *out);
-    /* Looks up the family of an observer. A zero id means that the family is unknown. If the
-     * callback is NULL or returns false, the observer's report needs no confirmation from
-     * another family. */
+    /* Looks up the family of an observer (see the top of this file). A zero id means that the
+     * family is unknown. If the callback is NULL or returns false, the observer's report needs no
+     * confirmation from another family. */
     bool (*family)(void *context, const struct hm_id *id, struct hm_id *out);
 };
 

@@ -5,10 +5,10 @@
 
 #include <string.h>
 
-#define EXTRA_WAIT_MS 20u   /* before the first request: removals come in batches */
-#define ANSWER_MS     100u  /* between requests */
+#define EXTRA_WAIT_MS 20u   /* delay before the first request: removals come in batches */
+#define ANSWER_MS     100u  /* interval between requests */
 #define TRIES         4u    /* requests before HM_PARTIAL_VIEW_LOST */
-#define LOST_MS       1000u /* between requests after that */
+#define LOST_MS       1000u /* interval between requests after that */
 #define REPLIES_MAX   32u
 #define EXTENT_SHIFT  56u  /* converts a distance to 1/256 of the ring */
 #define PEERS_FULL    192u /* above the capacity of all sides: drop unused peers */

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ROUND_MS         1000u      /* between two summaries */
+#define ROUND_MS         1000u      /* interval between two summaries */
 #define HOLD_MS          10000u     /* how long a config is buffered for an unknown host */
 #define HELD_MAX         1000u      /* buffered configs */
 #define HELD_BYTES_MAX   (4u << 20) /* total size of the buffered configs */

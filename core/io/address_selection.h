@@ -25,7 +25,7 @@ enum hm_address_source {
 /* An address in `join`, and the route to it. */
 struct hm_join_route {
     struct hm_addr addr;
-    struct hm_addr source; /* of packets to it; none: there is no route */
+    struct hm_addr source; /* source address of packets to it; none: there is no route */
     bool own;              /* it is an address of this machine */
     bool answered;         /* a connection from `source` was accepted */
 };

@@ -21,7 +21,7 @@
 struct job {
     struct hm_buf texts;
     struct hm_buf input;
-    size_t variable_count; /* with PATH */
+    size_t variable_count; /* includes PATH */
 };
 
 struct slot {

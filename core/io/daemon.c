@@ -26,12 +26,13 @@
 
 #define RESOLVE_EVERY_MS 2000u
 #define RELOADED_MS      1000u
-#define SETTLED_MS       10000u /* after the node is ready, when other nodes may still be joining */
-#define UNANSWERED_MS    10000u
-#define MEMORY_MS        1000u /* minimum interval between readings of the memory usage */
-#define BUSY_MS          100u  /* CPU time between two polls that is logged as a stall */
-#define COUNTERS_OWN     18u
-#define COUNTERS_MAX     (COUNTERS_OWN + 2u) /* including the caller's counters */
+#define SETTLED_MS \
+    10000u /* period after the node is ready, when other nodes may still be joining */
+#define UNANSWERED_MS 10000u
+#define MEMORY_MS     1000u /* minimum interval between readings of the memory usage */
+#define BUSY_MS       100u  /* CPU time between two polls that is logged as a stall */
+#define COUNTERS_OWN  18u
+#define COUNTERS_MAX  (COUNTERS_OWN + 2u) /* including the caller's counters */
 
 struct hm_daemon {
     uv_loop_t *loop;

@@ -34,7 +34,7 @@ struct hm_daemon_config {
     const struct hm_key *key;
     struct hm_sockets sockets; /* taken over, also on failure */
     const char *data;          /* data directory, locked by the caller; NULL: no persistence */
-    int control_fd;            /* of hm_control_listen, taken over on success; 0: none */
+    int control_fd;            /* descriptor of hm_control_listen, taken over on success; 0: none */
     bool shared_user;        /* the user is shared, as with nginx workers: only root gets privileged
                                 commands */
     const char *const *join; /* "HOST", "HOST:PORT"; names are resolved before every retry */

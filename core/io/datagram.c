@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define BATCHES_A_TURN 8
-#define TRIES          4 /* to send one datagram */
+#define TRIES          4 /* attempts to send one datagram */
 
 /* Increments the counter for the result of opening a frame. */
 static void count_frame(struct hm_transport_counters *counters, enum hm_status status)

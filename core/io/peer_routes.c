@@ -10,7 +10,7 @@
 
 #include <sodium.h>
 
-#define KEPT_BYTES    4096u /* of payloads that the peer may not have accepted */
+#define KEPT_BYTES    4096u /* bytes of payloads that the peer may not have accepted */
 #define RETENTION_MS  1000u
 #define ID_ROUTES_MAX 4u /* addresses of one node id: after a move, behind NAT, of clones */
 
@@ -26,7 +26,7 @@ struct hm_peer_route {
     struct hm_id id;
     struct hm_addr addr;
     enum route_state state;
-    uint64_t salt; /* that frames name; with `id` it identifies the session */
+    uint64_t salt; /* the value that frames name; with `id` it identifies the session */
     hm_ms used_at;
     hm_ms kept_since;   /* time of the first payload in `kept` */
     struct hm_buf kept; /* payloads sent since the peer's last frame: size u32, payload */

@@ -18,7 +18,7 @@
 #define STATE_CLOSE  7 /* a UDP socket that is not connected */
 #define STATE_LISTEN 10
 
-#define TCP_LINE_BYTES 150 /* of each line of /proc/net/tcp */
+#define TCP_LINE_BYTES 150 /* size of each line of /proc/net/tcp */
 
 /* Parses an address as /proc/net prints it: 32-bit words in host order. An IPv4-mapped address
  * becomes an IPv4 address. */
@@ -128,7 +128,7 @@ static bool mark_listening(const char *table, bool tcp, const struct hm_addr *ad
     return true;
 }
 
-/* Checks the TCP and UDP tables in this directory. */
+/* Searches the socket tables (tcp, tcp6, udp and udp6) in a /proc directory for `addrs`. */
 static bool look_at_tables(const char *directory, const struct hm_addr *addrs, size_t count,
                            bool is_own, bool *out)
 {

@@ -35,7 +35,7 @@ struct hm_in_link {
     struct hm_addr from;
     enum in_stage stage;
     uint64_t number;
-    bool federated;             /* of another cluster */
+    bool federated;             /* the peer is in another cluster */
     bool is_unknown_peer;       /* the peer was not a known node at the last read */
     struct hm_stream_seal back; /* seals responses to another cluster */
     int fd;

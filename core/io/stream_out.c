@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #define WIRE_BYTES_AHEAD (256u << 10) /* sealed frames that may wait to be written */
-#define QUEUES_BYTES_MAX (256u << 20) /* of all links together */
+#define QUEUES_BYTES_MAX (256u << 20) /* queued bytes of all links together */
 #define RECOUNT_BYTES    (8u << 20)
 #define RESTART_TRIES    20u          /* attempts before the backoff doubles */
 #define KEEP_BYTES       (256u << 10) /* buffers larger than this are freed when empty */

@@ -82,8 +82,8 @@ struct hm_transport_limits {
     size_t unproved_max;    /* unauthenticated incoming streams: 1,024 */
     size_t unproved_per_host_max; /* unauthenticated streams per IP address: 64 */
     size_t senders_max;           /* datagram sessions of known keys: 16,384 */
-    hm_ms handshake_ms;           /* to connect, and to prove the key: 5 s */
-    hm_ms idle_ms;                /* until an unused stream is closed: 60 s */
+    hm_ms handshake_ms;           /* timeout to connect, and to prove the key: 5 s */
+    hm_ms idle_ms;                /* time until an unused stream is closed: 60 s */
     hm_ms hold_after_ms;          /* delay before a held stream connects: 1 s */
     hm_ms backoff_min_ms;         /* 50 ms; doubles with each failure after the twentieth */
     hm_ms backoff_max_ms;         /* 1 s */

@@ -126,7 +126,7 @@ struct hm_transport {
     struct hm_in_link **in; /* incoming streams, unordered */
     size_t in_count;
     size_t unproved;
-    size_t in_bytes; /* of unfinished frames */
+    size_t in_bytes; /* total size of unfinished frames */
     struct hm_in_turn turn;
     uint64_t last_in;   /* number of the link that was accepted last */
     bool accept_paused; /* the process was out of descriptors */

@@ -49,7 +49,7 @@ struct lite_lease {
     bool committed;
     bool withdrawing;
     uint64_t call;
-    bool waiting;      /* for the answer to `call` */
+    bool waiting;      /* waiting for the answer to `call` */
     unsigned tries;    /* keepalives sent for this call */
     unsigned failures; /* consecutive members that failed */
     unsigned hops;     /* consecutive redirects */

@@ -9,7 +9,7 @@
 
 #define HEAD_BYTES 2048 /* enough for all headers of a response */
 #define JSON       "Content-Type: application/json"
-#define LOOP       "CDN-Loop: hivemind" /* of nginx's module */
+#define LOOP       "CDN-Loop: hivemind" /* the header that the nginx module sets */
 
 bool hm_http_probe_read_reply(struct hm_bytes reply, struct hm_http_reply *out)
 {

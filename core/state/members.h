@@ -54,7 +54,7 @@ uint32_t hm_members_number(const struct hm_member *member);
 /* Bits of a member's `feeds`. */
 #define HM_MEMBER_CARRIES_STATE 1u
 #define HM_MEMBER_CONSUMES      2u
-#define HM_MEMBER_GIVES_UP      4u /* is giving up role control, once another node replaces it */
+#define HM_MEMBER_GIVES_UP      4u /* leaves the control role when another node replaces it */
 
 /* The phrase in a refusal from which a joining node detects that another machine uses its ID. */
 #define HM_COPY_REFUSAL "does not admit a clone"

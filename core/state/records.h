@@ -11,7 +11,7 @@
 struct hm_records {
     struct hm_record **items; /* sorted by (scope, key); each owns its key and value */
     size_t count;
-    size_t bytes;            /* of all keys and values */
+    size_t bytes;            /* total size of all keys and values */
     size_t hosts_cost;       /* hm_host_config_cost of all configs in HM_SCOPE_HOSTS */
     struct hm_scope *scopes; /* in order of creation */
     size_t scope_count;      /* <= HM_SCOPES_MAX */

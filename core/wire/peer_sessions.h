@@ -58,7 +58,7 @@ struct hm_peer_sessions {
     struct hm_session_table known;
     struct hm_session_table unknown;
     hm_knows_key *knows; /* NULL: all keys are known */
-    void *context;       /* of `knows` */
+    void *context;       /* context of `knows` */
     uint64_t seed;       /* seed of the hash indexes; random */
     uint64_t uses;
 };

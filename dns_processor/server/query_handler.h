@@ -95,7 +95,7 @@ enum hm_dns_outcome {
 
 struct hm_dns_answered {
     enum hm_dns_outcome outcome;
-    size_t size; /* of the answer; 0 without one */
+    size_t size; /* size of the answer; 0 without one */
 };
 
 /* Answers a query without filters. `out` must hold HM_DNS_TCP_MAX bytes for `tcp`, otherwise

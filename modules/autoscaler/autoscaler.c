@@ -28,9 +28,9 @@
 #define WAIT_MS       60000u  /* backoff per consecutive failure */
 #define WAITS_MAX     15u
 #define ABSENT_MS     180000u /* a live host that does not serve is lost after this time */
-#define WRITE_MS      4000u   /* for a write, and for an answer */
+#define WRITE_MS      4000u   /* timeout for a write, and for an answer */
 #define COMMANDS      8u      /* maximum running commands per pool, and queued commands */
-#define LOAD_MAX      1000u   /* of one host, in percent */
+#define LOAD_MAX      1000u   /* maximum load of one host, in percent */
 
 /* A live host that has served the service. */
 struct known_host {
@@ -43,13 +43,13 @@ struct pool {
     const struct hm_conf_node *settings;
     struct hm_name service;
     struct hm_pool_order order; /* its hosts are in `arena`, and only valid during on_tick */
-    uint64_t index;             /* of the last change of its record; 0: there is none */
+    uint64_t index;             /* index of the last change of its record; 0: there is none */
     struct hm_arena arena;
     hm_ms since; /* when this node has seen the last change of the order */
     hm_ms took;  /* duration of the last start, until its host served; 0: unknown */
     struct hm_module_runner *runner;
     bool has_run;      /* the order's command has run on this node */
-    uint64_t failures; /* of commands before this one */
+    uint64_t failures; /* failures of commands before this one */
     /* What the committed hosts show. */
     struct hm_name *serving; /* the hosts that serve the service */
     struct known_host *known;

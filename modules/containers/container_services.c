@@ -17,7 +17,7 @@
 #define LABEL_MS      10000u
 #define NO_PORT       "1" /* placeholder for a label without a port */
 #define WRITE_PORT    "add the container port to the label, for example: shop 80"
-#define PUBLISHED_MAX 16u /* of a message `containers` */
+#define PUBLISHED_MAX 16u /* limit of the `containers` message */
 #define WHY_BYTES_MAX 200u
 
 /* ---- parsing the engine's data ---- */

@@ -91,7 +91,7 @@ struct hm_doctor {
     struct hm_control_reply control;
     bool has_control; /* `control` is set */
     struct hm_paths paths;
-    struct hm_services_reply services; /* of all hosts; only if this node is a host */
+    struct hm_services_reply services; /* services of all hosts; only if this node is a host */
 
     const char *nginx_fault; /* why nginx rejects its configuration; NULL: valid, or not tested */
     struct hm_neighbour neighbours[HM_NEIGHBOURS_MAX];

@@ -22,7 +22,7 @@ struct hm_check {
     enum hm_health health;
     enum hm_health reported;    /* last reported health; HM_HEALTH_UNKNOWN: none yet */
     bool listening;             /* result of the last port scan, for a plan with `listens` */
-    bool waits;                 /* for a pass after hm_check_wait */
+    bool waits;                 /* waiting for a pass after hm_check_wait */
     char why[320];              /* id and reason of the last failure; empty: none */
     hm_ms well_at;              /* time of the last pass, or of creation */
     uint32_t passes;            /* in a row */

@@ -10,8 +10,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define VHOSTS_MAX 4096u        /* of all services together: the most that one request may claim */
-#define BYTES_MAX  (900u << 10) /* of all services in one write, which has at most 1 MiB */
+#define VHOSTS_MAX \
+    4096u /* virtual hosts of all services together: the most that one request may claim */
+#define BYTES_MAX (900u << 10) /* size of all services in one write, which has at most 1 MiB */
 
 static struct hm_bytes lower_copy(struct hm_bytes text)
 {

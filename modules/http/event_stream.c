@@ -18,7 +18,7 @@
 /* Timeout of a question for further events. A question from before a recovery may delay the next
  * one by as much. */
 #define WAIT_MS  5000u
-#define RETRY_MS 1000u /* after which a browser connects again */
+#define RETRY_MS 1000u /* delay before a browser reconnects */
 
 struct hm_http_event_stream {
     struct hm_http_feed *feed;

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define PAGE_EVENTS_MAX 1024
-#define PAGE_BYTES_MAX  (1u << 20) /* of encoded events; the response then ends early */
+#define PAGE_BYTES_MAX  (1u << 20) /* size of encoded events; the response then ends early */
 #define WAIT_MS_MAX     30000
 
 /* One answer while it is collected. */

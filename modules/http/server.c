@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #define BODY_BYTES_MAX          (1u << 20)
-#define BODIES_BYTES_MAX        (64u << 20) /* of all requests together */
+#define BODIES_BYTES_MAX        (64u << 20) /* size of all requests together */
 #define HM_HTTP_CONNECTIONS_MAX 16384u      /* one address may have seven eighths of them */
 
 /* Memory of a connection, for the headers of the request and of the answer. Connections that only

@@ -11,7 +11,7 @@
 #include <sys/queue.h>
 #include <sys/types.h>
 
-#define HM_HTTP_ANSWERS_BYTES_MAX (64u << 20) /* of all requests together */
+#define HM_HTTP_ANSWERS_BYTES_MAX (64u << 20) /* size of all requests together */
 
 struct MHD_Connection;
 struct

@@ -5,7 +5,7 @@
 
 #include <hivemind/json.h>
 
-#define LIST_BYTES_MAX (16u << 20) /* of all pages, whose number another node controls */
+#define LIST_BYTES_MAX (16u << 20) /* size of all pages, whose number another node controls */
 
 static void request_page(struct hm_http_call *call, struct hm_bytes after)
 {

@@ -8,7 +8,7 @@
 #define HM_ENROLL_CONTROLS_MAX 8
 #define HM_ENROLL_ZONES_MAX    8
 #define HM_ENROLL_ROLES_MAX    16
-#define HM_ENROLL_ZONE_BYTES   254 /* with its final 0 */
+#define HM_ENROLL_ZONE_BYTES   254 /* size with its final 0 */
 
 /* The request; borrowed for the call. */
 struct hm_enroll_build_request {

@@ -21,7 +21,7 @@
 struct data {
     const char *name;
     int fd;
-    char path[sizeof "/proc/self/fd/-2147483648"]; /* of `fd`, for all work in the directory */
+    char path[sizeof "/proc/self/fd/-2147483648"]; /* path of `fd`, for all work in the directory */
     struct hm_key seed;
     bool had_key;
 };

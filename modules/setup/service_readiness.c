@@ -21,7 +21,7 @@
 /* How long a rejection is tolerated: a machine that has just failed or been reinstalled holds
  * its name this long, and a newly authorized node retries within this time. */
 #define REFUSED_MS  5000
-#define SETTLE_MS   1000 /* until then a node that has just started may lack its own name */
+#define SETTLE_MS   1000 /* a node may lack its own name for this long after a start */
 #define HTTP_OK     200
 #define DOMAIN_SIZE 256
 

@@ -50,7 +50,7 @@ struct hm_setup {
     const char *command; /* such as "hivemind join"; written to the generated files */
     char *again;         /* the command line that resumes the setup; a restore removes --replace */
     const char *name;    /* name of the node; NULL: the host name */
-    unsigned roles;      /* of enum hm_setup_role; 0: the defaults for this machine */
+    unsigned roles;      /* bits of enum hm_setup_role; 0: the defaults for this machine */
     unsigned former;     /* with a backup: the roles that this machine had; 0: unknown */
     bool keeps_roles;    /* without `roles`, do not add nginx to a configured machine */
     bool control;        /* the cluster has too few control nodes */
@@ -64,14 +64,14 @@ struct hm_setup {
     const struct hm_token *token;
     bool renews_keys;          /* replace revoked keys: nginx's and, with a `seed`, the daemon's */
     const struct hm_key *seed; /* for a node that has no key yet; NULL: a random one */
-    const struct hm_root_key *root_key; /* that was found beside the backup; NULL: none */
+    const struct hm_root_key *root_key; /* the key that was found beside the backup; NULL: none */
     /* The verified backup to restore on this machine; NULL: none. */
     struct hm_backup_check *backup;
     bool replaces; /* the backup replaces the node's existing control data */
     const struct hm_setup_service *services; /* announced from the start */
     size_t service_count;
     const char *advertise; /* IP address for other machines; NULL: chosen automatically */
-    uint16_t http_port;    /* of nginx; 0: 80 */
+    uint16_t http_port;    /* port of nginx; 0: 80 */
     bool dry_run;          /* print the files, and change nothing */
     /* Prints more lines at the end, when the node with this control socket runs. May be NULL. */
     void (*print_more)(const char *socket);
@@ -106,7 +106,7 @@ bool hm_setup_is_member(struct hm_buf *who);
 struct hm_setup_present {
     struct hm_name
         name;         /* name of the machine; empty: it is not set up, or its file has an error */
-    unsigned roles;   /* of enum hm_setup_role */
+    unsigned roles;   /* bits of enum hm_setup_role */
     bool has_trusted; /* the node has a stored list of trusted control nodes */
     /* An earlier run has stored the endorsement with which the cluster admits the node. */
     bool has_endorsement;

@@ -8,7 +8,7 @@
 
 #define COMMIT_MS 10000 /* the role waits for the commit of each change */
 
-#define BACKUP_DIRECTORY "/var/backups/hivemind" /* of `hivemind backup` */
+#define BACKUP_DIRECTORY "/var/backups/hivemind" /* directory of `hivemind backup` */
 #define GZIP_EMPTY_BYTES 20
 
 /* Reports an empty replica whose backup has rows, which indicates a lost disk. */

@@ -38,12 +38,13 @@ struct hm_log_calls {
 #define HOST_BYTES_MAX (10u << 20)
 #define ANSWER_MS      5000u
 #define CUT_OFF_MS     2500u /* three attempts; a lock holder must learn of a partition quickly */
-#define PASSED_ON_MS   4000u /* for a forwarded call: less than the forwarding node's timeout */
-#define HOPS_MAX       3u
-#define RETRY_MOST_MS  400u
-#define REMOTE_MS      800u /* a live leader responds sooner */
-#define UNKNOWN_TRIES  4u   /* the log may just have been created on another node */
-#define FOLLOW_MS      500u /* how long a remote replica waits for an entry: less than REMOTE_MS */
+#define PASSED_ON_MS \
+    4000u /* timeout for a forwarded call: less than the forwarding node's timeout */
+#define HOPS_MAX      3u
+#define RETRY_MOST_MS 400u
+#define REMOTE_MS     800u /* a live leader responds sooner */
+#define UNKNOWN_TRIES 4u   /* the log may just have been created on another node */
+#define FOLLOW_MS     500u /* how long a remote replica waits for an entry: less than REMOTE_MS */
 
 /* The fields that all log requests have: the log's name and the hop count. */
 struct heading {

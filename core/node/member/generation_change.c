@@ -16,7 +16,7 @@
 
 #define QUERY_INTERVAL_MS   500u
 #define ANSWER_RETENTION_MS 60000u /* an isolated node sends another join sooner than this */
-#define WAITING_MS          3000u  /* between two joins to `survivor` */
+#define WAITING_MS          3000u  /* interval between two joins to `survivor` */
 #define DOUBT_MS            5000u  /* delay after a response without a newer generation */
 
 /* A zeroed struct is a valid initial state. */

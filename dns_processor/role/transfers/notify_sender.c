@@ -29,7 +29,7 @@
 #define TRIES_MAX 6u
 /* A secondary that is unresponsive for this long is reported, even if its zone keeps changing. */
 #define SILENT_MS   60000u
-#define MESSAGE_MAX 1024u /* without the signature */
+#define MESSAGE_MAX 1024u /* size without the signature */
 
 #define FLAG_QR       0x8000
 #define FLAG_OPCODE   0x7800
