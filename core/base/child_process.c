@@ -22,9 +22,11 @@ int hm_child_process_start(const char *path, const char *const arguments[],
         posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
         posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
     }
-    sigemptyset(&none); /* a node's threads block all signals */
+    /* The child must not inherit the signal mask of a node's thread, which blocks all signals. */
+    sigemptyset(&none);
     sigemptyset(&usual);
-    sigaddset(&usual, SIGPIPE); /* a node ignores these two */
+    /* A node ignores SIGPIPE and SIGXFSZ; the child gets their default actions. */
+    sigaddset(&usual, SIGPIPE);
     sigaddset(&usual, SIGXFSZ);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);

@@ -101,7 +101,7 @@ uint64_t hm_hash_name_nocase(const struct hm_name *name)
     return hm_hash(0, (struct hm_bytes){(const uint8_t *)lower.text, lower.size});
 }
 
-#define CRC32C_POLYNOMIAL 0x82f63b78u /* reflected */
+#define CRC32C_POLYNOMIAL 0x82f63b78u /* in reflected bit order */
 
 /* Fallback for processors without a CRC instruction, four bits per step. A 16-entry table needs
  * no initialization and fits in one cache line. */

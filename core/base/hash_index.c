@@ -5,7 +5,7 @@
 
 struct hm_index_cell {
     uint32_t hash; /* 32 bits of the hash; the caller compares keys */
-    uint32_t slot; /* HM_INDEX_END when free */
+    uint32_t slot; /* the caller's value for this hash; HM_INDEX_END: the cell is free */
 };
 
 /* Folds a hash to 32 bits. The multiplication (Knuth 6.4) scatters consecutive values, which

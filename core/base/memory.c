@@ -107,7 +107,7 @@ void hm_close(int fd)
 
 void hm_wipe(void *memory, size_t size)
 {
-    if (size) { /* an empty buffer has no memory */
+    if (size) { /* `memory` may be NULL if the size is 0 */
         explicit_bzero(memory, size);
     }
 }

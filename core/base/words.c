@@ -115,7 +115,7 @@ static const char *format_conversion(char text[TEXT_BYTES], const char *at, va_l
     } else if (strstr(conversion, "ll") || strchr(conversion, 'j')) {
         (void)va_arg(*arguments, long long);
     } else if (strpbrk(conversion, "splzt")) {
-        (void)va_arg(*arguments, size_t); /* as wide as a pointer and a long */
+        (void)va_arg(*arguments, size_t); /* size_t has the same width as a pointer and a long */
     } else if (!strchr("%m", *last)) {
         (void)va_arg(*arguments, int);
     }

@@ -41,7 +41,7 @@ struct arguments {
     struct hm_announce announce;
     struct hm_label tags[HM_TAGS_MAX];
     struct hm_domain vhosts[HM_VHOSTS_MAX];
-    uint32_t redirects;  /* number of --redirect names, at the end of `vhosts` */
+    uint32_t redirects;  /* number of --redirect names, which are the last entries of `vhosts` */
     const char *command; /* the --check command; NULL: none */
     bool takes;
 };
@@ -594,7 +594,7 @@ static int run_announce(struct hm_given *given)
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     if (code == EXIT_OK && own->announce.port && own->command) {
         code = declare_service(given);
-        request.announce.weight = 0; /* set in the configuration file */
+        request.announce.weight = 0; /* the configuration file sets the weight and the tags */
         request.announce.tags_count = 0;
     }
     if (code != EXIT_OK || own->announce.port == 0) {

@@ -13,8 +13,8 @@
 #include <time.h>
 
 #define ROLES_MAX 17u   /* all roles of a member, and the pseudo-role "state" */
-#define AGAIN_MS  100   /* while the leader is busy */
-#define WAIT_MS   4000u /* longer than the node waits for the leader */
+#define AGAIN_MS  100   /* retry interval while the leader is busy */
+#define WAIT_MS   4000u /* reply timeout; longer than the node's own timeout for the leader */
 
 enum { KEY_ALL = 0x400, KEY_UNDO, KEY_FORCE, KEY_SECRETS };
 

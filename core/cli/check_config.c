@@ -34,8 +34,9 @@ static bool modules_accept(const char *file, const struct hm_settings *settings,
         .module_count = settings->module_count,
     };
     HM_EACH(settings->roles, settings->role_count, role) {
+        /* Skips the roles of modules in settings->unloaded. */
         if (HM_FIND(settings->modules, settings->module_count, module,
-                    hm_name_is(role, (*module)->name))) { /* not one of settings->unloaded */
+                    hm_name_is(role, (*module)->name))) {
             config.roles[config.role_count++] = *role;
         }
     }
@@ -111,7 +112,8 @@ static bool can_read_secrets(const char *file, const struct hm_settings *setting
     const char *paths[HM_SETTINGS_SECRETS_MAX + 1];
     struct stat about;
     size_t count = hm_settings_list_secrets(settings, paths);
-    paths[count++] = has_unit ? file : NULL; /* skips Ansible's temporary copies */
+    /* Check the configuration file only if it has a unit, which Ansible's temporary copies lack. */
+    paths[count++] = has_unit ? file : NULL;
     hm_buf_clear(error);
     for (size_t i = 0; i < count && user && user->pw_uid; i++) {
         if (paths[i] && stat(paths[i], &about) == 0 && about.st_uid != user->pw_uid &&
@@ -254,7 +256,7 @@ static const struct argp_option options[] = {
 };
 
 struct check_config {
-    pid_t reload; /* 0: only check */
+    pid_t reload; /* process to reload after the check; 0: only check */
 };
 
 static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)

@@ -17,9 +17,11 @@ enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_NOT_FOUND = 3, EXIT_UN
 /* ---- common_options.c: options of every command that talks to a node ---- */
 
 struct hm_options {
-    const char *socket; /* NULL: $HIVEMIND_SOCKET, else the socket of the only running node */
+    /* Path of the control socket; NULL: $HIVEMIND_SOCKET, else the socket of the only running
+     * node. */
+    const char *socket;
     bool json;
-    uint32_t timeout_ms; /* 5 s by default */
+    uint32_t timeout_ms; /* request timeout; 5 s by default */
 };
 
 /* A child parser for argp. Its input is a struct hm_options. */
@@ -80,16 +82,16 @@ struct hm_given {
     const struct hm_command *command;
     char **call;               /* the NULL-terminated arguments, starting with the command's name */
     struct hm_options options; /* unset when the command is `alone` */
-    const char *words[HM_COMMAND_ARGUMENTS_MAX]; /* NULL: not given */
+    const char *words[HM_COMMAND_ARGUMENTS_MAX]; /* positional arguments; NULL: not given */
     const char *texts[HM_COMMAND_OPTIONS_MAX]; /* values of the command's own options, in the order
                                                   of its table */
     struct hm_client client;                   /* connected, unless the command needs no node */
-    void *own; /* `context_bytes` of the command, zeroed at the start */
+    void *own; /* the command's private state: `context_bytes` bytes, initially zero */
 };
 
 /* The request that a command from core/show/operations.def sends. */
 struct hm_operation {
-    struct hm_message question; /* without the parameters */
+    struct hm_message question; /* the request to send, before the parameters are filled in */
     enum hm_message_kind answer;
     const struct hm_conf_key *parameters; /* arguments, then options; ends with {0} */
 };
@@ -123,7 +125,7 @@ struct hm_command {
     const struct hm_command *const *(*others)(const char *name);
     bool alone;          /* needs no node, and lacks the common options */
     bool alone_wordless; /* needs no node when called without arguments */
-    bool connects_late;  /* connects `client` itself */
+    bool connects_late;  /* the command connects hm_given.client itself */
     int alone_with;      /* key of an option with which it needs no node; 0: none */
     const char *example; /* example arguments for help and usage errors; may be NULL */
     const struct argp_option *options;    /* excluding the common options */

@@ -457,7 +457,8 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
         return EXIT_USAGE;
     }
     static const struct argp_child children[] = {{&hm_options_argp, 0, NULL, 0}, {0}};
-    bool has_options = command->options && command->options->name; /* otherwise argp leaks */
+    /* Argp leaks memory if it is given an empty option table. */
+    bool has_options = command->options && command->options->name;
     HM_LOCAL(hm_buf, doc);
     hm_buf_append_text(&doc, command->doc ? command->doc : command->help);
     if (command->example) {

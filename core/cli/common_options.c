@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define TIMEOUT_MS      5000
-#define DURATION_MS_MAX 1000000000u /* 11 days, beyond what any option takes */
+#define DURATION_MS_MAX 1000000000u /* about 11 days; more than any option accepts */
 
 enum { KEY_SOCKET = 0x100, KEY_FORMAT, KEY_TIMEOUT };
 

@@ -11,13 +11,13 @@
 #include <string.h>
 
 #define WORDS_MAX  64
-#define QUERY_MS   300u /* short, because the user is waiting */
+#define QUERY_MS   300u /* timeout of a query; short, because the user is waiting */
 #define QUERY_TIME "300ms"
 #define FILES      "<files>"
 
 struct line {
-    char *words[WORDS_MAX]; /* all but the last are complete */
-    size_t count;           /* at least 1 */
+    char *words[WORDS_MAX]; /* words of the command line; only the last word may be incomplete */
+    size_t count;           /* number of words; at least 1 */
     const char *socket;     /* value of --socket in the line, or NULL */
 };
 
@@ -70,9 +70,9 @@ static void print_listed(const struct line *line, const char *const list[2], con
  * each command. */
 static const struct {
     const char *value;   /* name of the argument, such as "NAME" */
-    const char *place;   /* name of a command, group or option; NULL: all */
-    const char *words;   /* choices as "a|b"; for a list, the description */
-    const char *list[2]; /* a command that lists them */
+    const char *place;   /* the command, group or option that this row applies to; NULL: all */
+    const char *words;   /* choices as "a|b"; if `list` is set, the description of the candidates */
+    const char *list[2]; /* a command whose output lists the candidates */
 } kinds[] = {
     {"NAME", "announce", "service", {"services"}},
     {"NAME", "withdraw", "service", {"services"}},

@@ -30,7 +30,7 @@ struct output {
     const char *file;
     bool standard;
     int fd;
-    struct hm_buf temporary; /* its path */
+    struct hm_buf temporary; /* path of the temporary file, FILE.tmp */
 };
 
 static const char *way_out(int why)

@@ -75,10 +75,10 @@ struct restore {
     struct hm_restore_config config;
     const struct hm_member *was; /* the member in the backup that this node replaces, or NULL */
     int lock;                    /* lock of the directory; -1: not locked yet */
-    struct hm_disk_file *files;  /* in the directory, when it was locked */
+    struct hm_disk_file *files;  /* the files that the directory contained when it was locked */
     size_t file_count;
     bool replaces;        /* existing control data will be quarantined */
-    int opened;           /* the directory, if root restores; else -1 */
+    int opened;           /* descriptor of the directory if root runs the restore; otherwise -1 */
     const char *path;     /* the path for all file operations; refers to `opened` if set */
     struct hm_buf *notes; /* follow-up steps, which are printed after the result */
     char opened_path[sizeof "/proc/self/fd/-2147483648"];
@@ -452,7 +452,7 @@ static enum hm_status read_keys(const struct hm_settings *settings, const char *
 {
     enum hm_status status = hm_settings_read_key(settings, key, error);
     if (status == HM_OK) {
-        hm_buf_clear(error); /* a warning, which the node will log itself */
+        hm_buf_clear(error); /* discards any warning; the node logs the warning when it starts */
         status = hm_settings_read_root_key(settings, key, root, error);
     }
     if (status == HM_OK) {

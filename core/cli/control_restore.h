@@ -14,7 +14,7 @@ struct hm_restore_target {
     const char *directory;
     const struct hm_conf_node *root; /* the node's configuration; NULL: it has none yet */
     struct hm_name name;
-    struct hm_addr addr; /* used by other nodes until the node updates it */
+    struct hm_addr addr; /* the address that other nodes use until the node updates it */
     const struct hm_name *roles;
     size_t role_count;
     const struct hm_key *key; /* the node's cluster key */

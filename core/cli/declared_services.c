@@ -82,7 +82,7 @@ int hm_declare(const struct hm_name *service, uint16_t port, const struct hm_buf
         "# Written by `hivemind announce`. To remove this file, run `hivemind withdraw %s %u`.\n"
         "%.*s\n",
         service->text, port, HM_TEXT(*lines));
-    (void)hm_text_read(path, &before); /* from an earlier announcement */
+    (void)hm_text_read(path, &before); /* the file may exist from an earlier announcement */
     if (put_file(path, hm_buf_view(&text))) {
         bool right = is_right();
         code = right ? reload_node() : EXIT_USAGE;
@@ -104,7 +104,8 @@ bool hm_undeclare(const struct hm_given *given, const struct hm_name *service, u
     bool may = glob(pattern, 0, NULL, &found) == 0 && hm_may_declare(given);
     bool undeclares = false;
     for (size_t i = 0; i < found.gl_pathc && may; i++) {
-        const char *path = found.gl_pathv[i]; /* may be announced-web-2-80.yaml, of service web-2 */
+        /* The pattern for service web also matches announced-web-2-80.yaml of service web-2. */
+        const char *path = found.gl_pathv[i];
         bool is_own = strrchr(path, '-') == path + size + strlen(service->text);
         undeclares |= is_own && unlink(path) == 0;
     }

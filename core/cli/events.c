@@ -151,7 +151,8 @@ static int print_pages(struct hm_given *given)
 static int run_events(struct hm_given *given)
 {
     HM_LOCAL(hm_loader, loader);
-    HM_LOCAL(hm_buf, complaints); /* the records of a skipped module are shown without values */
+    /* Not printed: the records of a module that fails to load are shown without values. */
+    HM_LOCAL(hm_buf, complaints);
     struct own *own = given->own;
     hm_loader_add_defaults(&loader);
     hm_loader_control_sides(&loader, &own->control_sides, &complaints);

@@ -23,7 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ROLES_SENT 8u /* the limit of message token_change */
+#define ROLES_SENT 8u /* maximum number of roles in a token_change message */
 
 #define PAGE_EVENTS 256u
 
@@ -61,7 +61,8 @@ static void add_roles(struct hm_token_wish *wish, struct argp_state *state, char
         }
         wish->roles[wish->role_count++].name = hm_option_name(state, role, "a role");
         HM_LOCAL(hm_buf, hint);
-        if (!hm_role_is_known(role, &hint)) { /* the new machine may have it */
+        /* Only a warning, because the new machine may have the module. */
+        if (!hm_role_is_known(role, &hint)) {
             hm_complain("warning: no module on this machine has role %s%s", role,
                         hm_buf_text(&hint));
         }
@@ -291,7 +292,7 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
     char text[HM_TAG_BYTES_MAX + 1];
     bool lacks_check = service->checked;
     if (!hm_name_is_service(&service->name) || hm_name_is(&service->name, HM_SITES_SERVICE)) {
-        return; /* `join` writes the service of nginx */
+        return; /* `hivemind join` configures the nginx service */
     }
     hm_buf_printf(&line, "  hivemind announce %s %u", service->name.text, service->port);
     if (service->weight / HM_SHOW_WEIGHT_UNIT > 1) {
@@ -316,8 +317,8 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
                   lacks_check ? "  # its check stood in a file: add --check" : "",
                   hm_addr_is_none(&address) ? "" : "  # is own-address still right?",
                   service->draining ? "  # it was drained, or not ready" : "");
-    if (!strstr(hm_buf_text(lines),
-                hm_buf_text(&line))) { /* the state has one instance per address */
+    /* Skip duplicates: a service has one instance for each address. */
+    if (!strstr(hm_buf_text(lines), hm_buf_text(&line))) {
         hm_buf_append(lines, line.data, line.size);
     }
 }
@@ -516,7 +517,8 @@ static int run_revoke(struct hm_given *given)
     int code = hm_client_answer(&given->client, &request, given->options.timeout_ms, HM_MSG_answer,
                                 &reply);
     if (with_members && id && (code == EXIT_OK || code == EXIT_NOT_FOUND)) {
-        return hm_revoke_members_of(given, id); /* machines outlast the record of their token */
+        /* Members remain after the record of their token is gone. */
+        return hm_revoke_members_of(given, id);
     }
     if (code == EXIT_NOT_FOUND) {
         hm_complain("token %08x not found. To revoke an offline token that was never used, specify "

@@ -25,7 +25,7 @@ struct hm_token_wish {
 struct hm_made_token {
     char text[HM_TOKEN_LINE_BYTES]; /* "hm1-...@10.0.0.1"; secret, so the caller wipes it */
     uint32_t id;
-    uint64_t index; /* index of its event */
+    uint64_t index; /* index of the event that created the token */
     bool loopback;  /* the address is only reachable from this machine */
 };
 

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#define LOGS_MAX 64 /* limit of message log_listed */
+#define LOGS_MAX 64 /* maximum number of logs in a log_listed message */
 
 /* ---- list ---- */
 

@@ -32,7 +32,7 @@ static void add_daemon(struct hm_machine_daemons *daemons, const char *file, boo
     hm_put_u8(&found.unit, 0);
     hm_node_paths_find_control(file, &found.socket);
     if (hm_machine_daemons_have(daemons, (const char *)found.socket.data)) {
-        fini_daemon(&found); /* a copy of a file whose node was found */
+        fini_daemon(&found); /* another configuration file has the same control socket */
         return;
     }
     HM_APPEND(daemons->items, daemons->count) = found;

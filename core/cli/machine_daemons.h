@@ -7,13 +7,13 @@
 #include <limits.h>
 
 struct hm_machine_daemon {
-    struct hm_buf unit;   /* "hivemind" or "hivemind@NAME"; both texts end with a 0 byte */
-    struct hm_buf socket; /* control socket */
+    struct hm_buf unit; /* "hivemind" or "hivemind@NAME"; `unit` and `socket` are NUL-terminated */
+    struct hm_buf socket; /* path of the control socket */
     bool starts; /* it uses hivemind.yaml or starts at boot; false: the file may be obsolete */
 };
 
 struct hm_machine_daemons {
-    struct hm_machine_daemon *items; /* no two with the same socket */
+    struct hm_machine_daemon *items; /* each daemon has a different socket */
     size_t count;
 };
 

@@ -70,7 +70,7 @@ static int close_output(int code)
     }
     bool is_left =
         poll(&output, 1, 0) > 0 && output.revents & POLLERR; /* the reader closed the pipe */
-    if (code == EXIT_OK && !is_left) {                       /* else the failure was reported */
+    if (code == EXIT_OK && !is_left) { /* a command that failed has printed its error already */
         hm_complain("cannot write standard output%s%s", errno ? ": " : "",
                     errno ? strerror(errno) : "");
     }

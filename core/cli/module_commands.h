@@ -10,12 +10,12 @@ struct hm_cli {
     struct hm_given *given;
     const char *role;
     bool is_open;         /* given->client is connected */
-    bool is_unknown;      /* the node's release does not support the last request */
-    struct hm_buf reason; /* reason of the last answer, with a 0 byte */
+    bool is_unknown;      /* the node runs a release that does not support the last request */
+    struct hm_buf reason; /* reason text of the last reply, NUL-terminated */
     struct hm_text_table sheet;
     json_t *json[HM_CLI_DEPTH_MAX]; /* open objects and arrays, from the outermost on */
     size_t depth;
-    json_t *whole; /* the outermost value; NULL: none yet */
+    json_t *whole; /* the outermost JSON value; NULL: none yet */
 };
 
 /* Prints the JSON value or the table that the command has built. */

@@ -14,7 +14,8 @@ void hm_cli_print(struct hm_cli *cli, const char *format, ...)
     char text[LINE_BYTES];
     if (!cli->given->options.json) {
         HM_FORMAT(text, format);
-        hm_utf8_make_plain(text, strlen(text)); /* much of it comes from other nodes */
+        /* Sanitize the text, much of which comes from other nodes. */
+        hm_utf8_make_plain(text, strlen(text));
         puts(text);
     }
 }

@@ -7,7 +7,7 @@
 struct hm_node_location {
     struct hm_name name;
     struct hm_addr advertise; /* with a port; none: it is not configured */
-    struct hm_buf data;       /* both paths end with a 0 byte */
+    struct hm_buf data;       /* the data directory; both paths are NUL-terminated */
     struct hm_buf control;
 };
 

@@ -55,7 +55,7 @@ struct run {
     size_t old_count;
     bool has_started;      /* a node has started with `settings` */
     uint64_t read_ms;      /* when the files were read last: Unix milliseconds */
-    uint64_t restart_keys; /* keys that changed since the start and need a restart */
+    uint64_t restart_keys; /* number of changed settings that take effect only after a restart */
     struct hm_node_counter counters[2];
     struct hm_node_location place;
     struct hm_node_config node;
@@ -255,7 +255,8 @@ static void reload_config(struct run *run)
     const struct hm_settings *first = run->old_count ? run->old : &run->settings;
     HM_LOCAL(hm_buf, error);
     HM_LOCAL(hm_conf_diff, diff);
-    HM_LOCAL(hm_conf_diff, all); /* relative to the first settings, which `fresh` may point into */
+    /* Changes since the first settings, which `fresh` may point into. */
+    HM_LOCAL(hm_conf_diff, all);
     uint64_t read_ms = hm_wall_ms(); /* before reading, so that later changes are newer */
     enum hm_status status = hm_settings_read(run->options->file, &run->loader, &fresh, &error);
     if (status != HM_OK) {

@@ -70,7 +70,7 @@ static enum hm_status read_sources(struct sources *sources, const char *file, st
         return cannot_read(directory, errno, error); /* glob() would treat it as empty */
     }
     hm_buf_printf(&pattern, "%s/" HM_SETTINGS_BESIDE, directory);
-    glob(hm_buf_text(&pattern), 0, NULL, &beside); /* glob sorts them */
+    glob(hm_buf_text(&pattern), 0, NULL, &beside); /* glob() returns the paths sorted */
     for (size_t i = 0; i < beside.gl_pathc && status == HM_OK; i++) {
         status = read_source(sources, beside.gl_pathv[i], error);
     }
@@ -95,7 +95,7 @@ static struct hm_conf *parse_sources(const struct sources *sources,
     for (size_t i = 0; i < sources->count; i++) {
         hm_conf_add(conf, sources->items[i].name, hm_buf_view(&sources->items[i].text), errors);
     }
-    (void)!hm_conf_finish(conf, errors); /* `errors` has the findings */
+    (void)!hm_conf_finish(conf, errors); /* any errors are recorded in `errors` */
     return conf;
 }
 
@@ -525,7 +525,8 @@ enum hm_status hm_settings_read_root_key(const struct hm_settings *settings,
 /* Reverts one change in its map: restores the old value, or removes a key that was added. */
 static void undo_change(struct hm_arena *arena, const struct hm_conf_change *change)
 {
-    struct hm_conf_node *map = (struct hm_conf_node *)change->map; /* const only for its readers */
+    /* This function owns the tree; the const is for other users of the change. */
+    struct hm_conf_node *map = (struct hm_conf_node *)change->map;
     struct hm_conf_node **link = &map->first;
     while (*link != change->after) { /* NULL: the end of the list */
         link = &(*link)->next;

@@ -28,7 +28,7 @@ struct hm_settings {
     size_t module_count;
     struct hm_name roles[HM_NODE_ROLES_MAX];
     size_t role_count;
-    char **join; /* "HOST" or "HOST:PORT" */
+    char **join; /* addresses to join, each "HOST" or "HOST:PORT" */
     size_t join_count;
     /* One line for each third-party plugin that the loader's `ignores_configured_paths` has kept
      * out. `roles` includes the role of such a plugin, but `modules` and `root` omit the plugin. */

@@ -6,8 +6,8 @@
 struct hm_conf {
     const struct hm_conf_schema *schema;
     enum hm_conf_mode mode;
-    struct hm_arena arena;     /* nodes and texts */
-    struct hm_conf_node *root; /* never NULL */
+    struct hm_arena arena;     /* memory of the tree's nodes and strings */
+    struct hm_conf_node *root; /* root of the configuration tree; never NULL */
     uint32_t documents;        /* files read so far */
     bool is_yaml;              /* the current document is YAML, so errors may explain YAML */
     bool cut;                  /* a file could not be read to its end, so missing keys are not

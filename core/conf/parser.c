@@ -44,7 +44,7 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
     struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
     node->broken = true;
     if (hm_conf_events_at(&reader->events, YAML_ALIAS_EVENT)) {
-        return; /* reported already */
+        return; /* the error has been reported already */
     }
     const char *name = key ? key->name : "the file";
     const char *wanted = hm_conf_type_terms(key ? key->type : HM_CONF_MAP)->article;

@@ -7,7 +7,7 @@
 
 #include <hivemind/base.h>
 
-#define HM_CONF_BYTES_MAX (4u << 20) /* per file */
+#define HM_CONF_BYTES_MAX (4u << 20) /* maximum size of one configuration file */
 
 /* Keys that a module adds: a section of the root or, if `section` is NULL, keys of the root. */
 struct hm_conf_extension {
@@ -55,8 +55,8 @@ struct hm_conf_token {
         HM_CONF_TOKEN_NULL,
     } kind;
     const char *text; /* decoded scalar; valid until the next token is read */
-    uint32_t line;    /* from 1 */
-    uint32_t column;  /* from 1, in characters */
+    uint32_t line;    /* 1-based */
+    uint32_t column;  /* 1-based, in characters */
 };
 
 /* A parser that yields the tokens of one well-formed map. `next` is not called after the token that

@@ -15,10 +15,11 @@ void hm_conf_describe_value(const struct hm_conf_key *key, struct hm_buf *out);
 void hm_conf_describe_default(const struct hm_conf_key *key, struct hm_buf *out);
 
 struct hm_conf_change {
-    char *path; /* "dns.ttl.service"; a list or table of maps changes as a whole */
+    char *path; /* for example "dns.ttl.service"; a list or table of maps changes as a whole */
     bool live;  /* can take effect without a restart */
-    const struct hm_conf_node *map;            /* the enclosing map in the second tree */
-    const struct hm_conf_node *before, *after; /* NULL: absent */
+    const struct hm_conf_node *map; /* the enclosing map in the second tree */
+    /* The old and the new value; NULL: the key is absent. */
+    const struct hm_conf_node *before, *after;
 };
 
 struct hm_conf_diff {

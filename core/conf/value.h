@@ -8,9 +8,9 @@
 
 /* Words for messages about a type. */
 struct hm_conf_type_terms {
-    const char *word;    /* "duration" */
-    const char *article; /* "a duration" */
-    const char *example; /* how to write a valid value; NULL if every text is one */
+    const char *word;    /* name of the type, such as "duration" */
+    const char *article; /* the name with its article, such as "a duration" */
+    const char *example; /* how to write a valid value; NULL if any text is valid */
 };
 
 const struct hm_conf_type_terms *hm_conf_type_terms(enum hm_conf_type type);

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #define DEPTH_MAX          32u
-#define HM_CONF_VALUES_MAX 262144u /* scalars, maps and lists per file */
+#define HM_CONF_VALUES_MAX 262144u /* maximum number of scalars, maps and lists in a file */
 #define SCALAR_BYTES_MAX   4096u
 
 /* Skips a byte order mark, which some editors write. libyaml only accepts it if it may detect the

@@ -34,7 +34,7 @@ struct embed_call {
     bool answered;       /* the leader responded; the next three fields hold the response */
     enum hm_status status;
     uint64_t index;
-    struct hm_bytes reason; /* owned */
+    struct hm_bytes reason; /* reason text of the leader's response; owned */
 };
 
 /* A membership change that is queued or waiting to be committed. */
@@ -95,7 +95,7 @@ struct hivemind_participant {
     struct hm_calls asks;
     struct embed_change changes[EMBED_CHANGES_MAX];
     size_t change_count;
-    hm_ms changes_at; /* HM_NEVER: there is nothing to try */
+    hm_ms changes_at; /* when to try the next membership change; HM_NEVER: none is waiting */
 
     struct embed_watch *watches;
     size_t watch_count;
@@ -130,7 +130,7 @@ struct hivemind_server {
     struct hm_buf frame;
     uint64_t refused;
 
-    char *directory; /* NULL: none */
+    char *directory; /* path of the data directory; NULL: no persistence */
     int lock;
     struct hm_logs *logs;
     struct hm_disk *disk;

@@ -1,7 +1,8 @@
 /* Handles participants' requests while this server is the leader. */
 #include "core/embed/internal.h"
 
-#define REQUESTS_MAX (16384u + HIVEMIND_CALLS_MAX) /* remote and local requests */
+/* Maximum number of pending requests, remote and local. */
+#define REQUESTS_MAX (16384u + HIVEMIND_CALLS_MAX)
 
 /* Retry interval for a membership change that cannot start yet, or for promoting a lagging
  * learner. */

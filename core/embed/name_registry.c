@@ -154,7 +154,8 @@ static void on_outcome(void *context, const struct hivemind_outcome *outcome)
     enum hm_status status = outcome->status;
     const struct names_entry *entry =
         names_map_find(&call->names->registry.map, hm_bytes_of_text(call->name));
-    bool other = status == HM_NAME_TAKEN || status == HM_DENIED; /* the reason is then the owner */
+    /* With these statuses, the reason text contains the name's owner. */
+    bool other = status == HM_NAME_TAKEN || status == HM_DENIED;
     struct hivemind_name held = {.name = call->name,
                                  .owner = other ? outcome->reason : call->owner};
     if (status == HM_OK && call->checks) {

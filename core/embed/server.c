@@ -96,7 +96,7 @@ static enum hm_status open_tcp(struct hivemind_server *server, struct hm_buf *er
     } else if (config->key_file) {
         status = hm_key_file_read(config->key_file, &server->key, error);
         if (status == HM_OK) {
-            hm_buf_clear(error); /* only a warning */
+            hm_buf_clear(error); /* discards any warning */
         }
     } else {
         hm_buf_append_text(error, "a key, a key file or a custom transport is required");

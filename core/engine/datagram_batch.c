@@ -3,7 +3,8 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 
-#define BATCH_BYTES (HM_WIRE_DATAGRAM_BYTES_MAX - 128u) /* leaves space for the envelope */
+/* Maximum size of a batch; leaves space in the datagram for the envelope. */
+#define BATCH_BYTES (HM_WIRE_DATAGRAM_BYTES_MAX - 128u)
 
 static struct hm_datagram_batch *batch_for(struct hm_datagram_batches *batches,
                                            const struct hm_peer *to)

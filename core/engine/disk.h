@@ -11,7 +11,7 @@
 enum hm_disk_op_kind {
     HM_DISK_ALLOCATE, /* create `file` with `size` zero bytes, durable; fails if it exists */
     HM_DISK_WRITE,    /* `bytes` at `offset` of `file`; durable only after a later SYNC */
-    HM_DISK_SYNC,     /* all earlier writes to `file` are durable */
+    HM_DISK_SYNC,     /* make all earlier writes to `file` durable */
     HM_DISK_REPLACE,  /* atomically and durably replace `file` with `bytes` */
     /* Durably rename `file` to `to`, replacing any existing file. After a failure or a crash
      * during the rename, the file may have either name. */

@@ -40,7 +40,7 @@ struct hm_outbox {
      * sets the pointer. */
     struct hm_effect *effects;
     size_t *offsets; /* offset of each message in `bytes` */
-    size_t first;    /* next to pop */
+    size_t first;    /* index of the next effect to pop */
     size_t count;
     struct hm_buf bytes;
 };

@@ -18,21 +18,24 @@
  * TOGETHER_MS for them, so that 50 simultaneous failures take one or two batches. If an observer
  * found the member alive, the decision waits up to UNSETTLED_MS for other disputed inquiries. It
  * waits as long for all other inquiries if no observer responds at all. */
-#define OBSERVERS_FULL   8u    /* K */
-#define OBSERVERS_NEEDED 6u    /* H, where there are K observers or more */
-#define LOW_WATERMARK    3u    /* L */
+#define OBSERVERS_FULL   8u /* size of a full set of observers (Rapid's K) */
+#define OBSERVERS_NEEDED 6u /* failure reports needed from a full set of observers (Rapid's H) */
+#define LOW_WATERMARK    3u /* failure reports that disqualify a node as an observer (Rapid's L) */
 #define CONFIRM_MS       400u  /* time for an observer to confirm that it is probing */
 #define PROBE_RESULT_MS  200u  /* time for an observer to find a live node alive */
 #define ANSWER_MS        1200u /* time after which an observer is unresponsive */
-#define VOICE_MS         5000u /* validity of a response; reports repeat every second */
-#define VOICES_MAX       32u   /* observers of an inquiry */
-#define ROUNDS_MAX       4u    /* rounds before an inquiry without reports closes */
-#define TOGETHER_MS      1600u /* maximum wait for other decisions to share a batch */
-#define APART_MS         100u  /* interval between two batches */
-#define UNSETTLED_MS     4000u /* maximum wait of a disputed decision for others */
-#define UNSETTLED_ROUNDS 8u    /* rounds during which a disputed inquiry is awaited */
-#define REPORT_AGAIN_MS  1000u
-#define LOOK_MS          50u /* interval between two ticks */
+/* How long a response stays valid; observers repeat their reports every second. */
+#define VOICE_MS     5000u
+#define VOICES_MAX   32u   /* maximum number of observers in one inquiry */
+#define ROUNDS_MAX   4u    /* rounds before an inquiry without reports closes */
+#define TOGETHER_MS  1600u /* maximum wait for other decisions to share a batch */
+#define APART_MS     100u  /* interval between two batches */
+#define UNSETTLED_MS 4000u /* maximum wait of a disputed decision for others */
+#define UNSETTLED_ROUNDS                                                     \
+    8u /* rounds for which decisions wait for an undecided, disputed inquiry \
+        */
+#define REPORT_AGAIN_MS 1000u
+#define LOOK_MS         50u /* interval between two ticks */
 /* Maximum suspicions relayed per inquiry. More would not shorten the observers' timeouts. */
 #define RELAYED_MAX 4u
 

@@ -40,7 +40,7 @@ struct hm_failure_decision_voice {
     struct hm_peer peer;
     struct hm_id family;
     bool has_family;
-    uint8_t response; /* ASKED, LOOKING, ALIVE, GONE or SILENT */
+    uint8_t response; /* QUERIED, LOOKING, ALIVE, GONE or SILENT */
     hm_ms at;         /* time of the last response or request */
 };
 
@@ -51,13 +51,13 @@ struct hm_failure_decision_inquiry {
     struct hm_failure_decision_voice *voices;
     uint8_t voice_count;
     uint8_t rounds;  /* completed rounds of waiting for responses */
-    uint8_t relayed; /* suspicions forwarded to the observers */
+    uint8_t relayed; /* number of suspicions forwarded to the observers */
     bool controls;   /* the control nodes are also probing */
     bool doubted;    /* an observer's probe of the target failed */
     bool disputed;   /* an observer found the target alive */
     bool decided;    /* enough observers report the target as gone */
     hm_ms opened_at;
-    hm_ms next_at;        /* next review */
+    hm_ms next_at;        /* time of the next review */
     hm_ms round_at;       /* end of the current round */
     hm_ms reported_until; /* the target is not returned again before this time */
 };

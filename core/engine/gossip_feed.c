@@ -5,18 +5,20 @@
 #include "core/engine/gossip_feed_links.h"
 #include "core/wire/signatures.h"
 
-#define EARLY_MAX        64u          /* out-of-order events buffered */
-#define EARLY_BYTES_MAX  (64u << 10)  /* size limit of one early event */
-#define RANGE_EVENTS_MAX 256u         /* limit of a feed_range in the message table */
-#define RANGE_BYTES_MAX  (256u << 10) /* per range, unless a single event is larger */
-#define PULL_TIMEOUT_MS  300u
+#define EARLY_MAX        64u         /* maximum number of buffered out-of-order events */
+#define EARLY_BYTES_MAX  (64u << 10) /* maximum size of one out-of-order event */
+#define RANGE_EVENTS_MAX 256u        /* maximum number of events in a feed_range message */
+/* Maximum size of a feed_range message, unless a single event is larger. */
+#define RANGE_BYTES_MAX (256u << 10)
+#define PULL_TIMEOUT_MS 300u
 /* Delay before a pull, because the event may be in flight or reordered. */
 #define PULL_DELAY_MS 10u
 #define ANNOUNCE_MS   20u /* delay before a feed_news, to let a push arrive first */
 /* A feed_news due within this time is sent early, to save a wake-up. */
 #define ANNOUNCE_EARLY_MS 10u
-#define RING_FIRST        8u  /* events held before the ring grows */
-#define FORWARD_RANGE_MAX 16u /* events; neighbours must pull longer ranges */
+#define RING_FIRST        8u /* initial capacity of the ring, in events */
+/* Longest range that is forwarded, in events; neighbours must pull longer ranges. */
+#define FORWARD_RANGE_MAX 16u
 
 /* ---- setting up ---- */
 
@@ -74,7 +76,7 @@ static void forget_tries(struct hm_feed *feed)
 void hm_feed_start(struct hm_feed *feed, struct hm_feed_position place)
 {
     drop_all(feed);
-    hm_outbox_drop(&feed->outbox, HM_EFFECT_APPLY); /* they precede the new position */
+    hm_outbox_drop(&feed->outbox, HM_EFFECT_APPLY); /* the queued events precede the new position */
     feed->started = true;
     feed->gave_up = false;
     /* An unverified position may be bogus. Clamp it to prevent overflow. */
@@ -536,7 +538,8 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
     }
     bool ended = after.epoch < feed->place.epoch && after.position > feed->place.position;
     if (!ended && (after.epoch > feed->place.epoch || after.position > feed->place.position)) {
-        send_position(feed, from); /* the sender has later events, and has to ask another node */
+        /* The requester is ahead of this node, and must pull from another node. */
+        send_position(feed, from);
         return HM_STALE;
     }
     bool ours = !ended && (after.position == 0 || after.epoch == epoch_at(feed, after.position));
@@ -619,7 +622,8 @@ static enum hm_status handle_push(struct hm_feed *feed, hm_ms now, const struct 
         return HM_STALE;
     }
     if (feed->config.source) {
-        hm_feed_link_repeated(feed, now, link); /* a source gets its events from Raft */
+        /* A source node gets its events from Raft, not from pushes. */
+        hm_feed_link_repeated(feed, now, link);
         return HM_STALE;
     }
     if (place.position > feed->place.position + 1) {

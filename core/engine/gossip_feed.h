@@ -66,7 +66,7 @@ struct hm_feed_held {
 
 struct hm_feed {
     struct hm_feed_config config;
-    uint32_t held_capacity; /* grows to ring_events */
+    uint32_t held_capacity; /* capacity of `held`; grows up to config.ring_events */
     uint32_t early_count;
     bool started;
     bool gave_up;            /* HM_FEED_BEHIND has been notified */
@@ -77,18 +77,20 @@ struct hm_feed {
     struct hm_buf scratch;
     struct hm_feed_position place; /* all events up to here are delivered */
     struct hm_id history;          /* history id of place.epoch; zero if unknown */
-    struct hm_feed_held *held;     /* at position % held_capacity: first_held .. place.position */
-    uint64_t first_held;           /* place.position + 1 when no event is held */
-    uint64_t base_epoch;           /* epoch of the event at first_held - 1 */
+    /* Ring of the events first_held .. place.position, indexed by position % held_capacity. */
+    struct hm_feed_held *held;
+    /* Position of the oldest held event; place.position + 1 if no event is held. */
+    uint64_t first_held;
+    uint64_t base_epoch; /* epoch of the event at first_held - 1 */
     size_t held_bytes;
     struct hm_feed_held *early; /* out-of-order events, a ring indexed by position; may be NULL */
     struct hm_feed_link *links; /* `count` neighbours, then the latest non-neighbour sender */
     size_t count;
     struct hm_addr unknown_peer; /* address of the latest non-neighbour sender */
     struct hm_id puller;         /* recipient of the latest pull */
-    hm_ms pull_at;     /* next pull; HM_NEVER while a pull is unanswered, or none is needed */
+    hm_ms pull_at; /* time of the next pull; HM_NEVER: a pull is unanswered, or no pull is needed */
     hm_ms pull_until;  /* timeout of the pending pull, or HM_NEVER */
-    hm_ms announce_at; /* next feed_news; HM_NEVER: none is due */
+    hm_ms announce_at; /* when to send the next feed_news; HM_NEVER: none is due */
 };
 
 void hm_feed_init(struct hm_feed *feed, const struct hm_feed_config *config, uint64_t seed);

@@ -8,7 +8,7 @@
 /* A zeroed struct is a valid initial state. */
 struct hm_join_batch {
     hm_ms since;    /* when `count` was halved last */
-    uint32_t count; /* recent joins, at most 10,000 */
+    uint32_t count; /* number of recent joins; at most 10,000 */
 };
 
 /* Returns how long a join that arrives now should wait for other joins, in milliseconds. */

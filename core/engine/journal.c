@@ -391,7 +391,7 @@ static void roll_segment(struct hm_journal *journal, struct hm_buf *body,
     bytes = hm_max(bytes, journal->config.segment_bytes);
     const struct journal_segment *before = last_segment(journal);
     uint64_t number = before ? before->number + 1 : 1;
-    journal_count_covered(journal); /* all records before are durable */
+    journal_count_covered(journal); /* all earlier records are durable at this point */
     uint64_t counting = before ? number - journal->segments[journal->covered].number : 0;
     uint32_t salt = journal->salt;
     if (journal->spare && journal->spare_bytes >= bytes) {
@@ -594,7 +594,8 @@ static void form_spare(struct hm_journal *journal)
     struct hm_disk_op *ops = room_for_upkeep(journal, 2);
     uint64_t number = last_segment(journal)->number + 1;
     journal->spare_bytes = journal->config.segment_bytes;
-    ops[0] = op_on(HM_DISK_REMOVE, number, 0); /* as in roll */
+    /* Remove any leftover file first, as roll_segment does. */
+    ops[0] = op_on(HM_DISK_REMOVE, number, 0);
     ops[1] = op_on(HM_DISK_ALLOCATE, number, journal->spare_bytes);
 }
 

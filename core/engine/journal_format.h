@@ -3,11 +3,12 @@
 
 #include "core/engine/journal.h"
 
-#define JOURNAL_FORMAT         1u
-#define JOURNAL_HEADER_BYTES   64u /* header of a segment or a snapshot file */
-#define JOURNAL_LENGTH_AT      32u /* offset of the body length in a snapshot header */
-#define JOURNAL_NUMBER_AT      32u /* offset of the number in a segment header */
-#define JOURNAL_RECORD_BYTES   16u /* crc, length of the messages, sequence */
+#define JOURNAL_FORMAT       1u
+#define JOURNAL_HEADER_BYTES 64u /* size of the header of a segment or snapshot file */
+#define JOURNAL_LENGTH_AT    32u /* offset of the body length in a snapshot header */
+#define JOURNAL_NUMBER_AT    32u /* offset of the number in a segment header */
+/* Size of a record header: CRC, length of the messages, sequence number. */
+#define JOURNAL_RECORD_BYTES   16u
 #define JOURNAL_ALIGN(size)    (((size) + 7u) & ~(uint64_t)7u)
 #define JOURNAL_SEGMENT_MAGIC  0x314c4e524a4d4948u /* "HIMJRNL1" */
 #define JOURNAL_SNAPSHOT_MAGIC 0x3150414e534d4948u /* "HIMSNAP1" */
@@ -23,7 +24,7 @@ struct journal_cover {
 struct journal_segment {
     uint64_t number;
     uint64_t bytes; /* size of the file */
-    uint32_t salt;  /* see journal_record_crc */
+    uint32_t salt;  /* salt of the record checksums; see journal_record_crc */
     struct journal_cover *covers;
     size_t cover_count;
 };
@@ -43,11 +44,12 @@ struct journal_log {
     uint64_t snapshot_index; /* newest snapshot referenced by a record; 0: none */
     uint64_t snapshot_term;
     uint64_t durable_snapshot_index;
-    struct journal_run *runs; /* ascending */
+    struct journal_run *runs; /* in ascending order */
     size_t run_count;
     uint64_t next_index; /* index after the last written or queued entry */
     bool forgotten;
-    uint64_t moving_to; /* segment of the first entry of a move */
+    /* Number of the segment that has the first log_moved message of the current move. */
+    uint64_t moving_to;
     bool moved;         /* the last log_moved has been encoded into a record */
     uint64_t held_from; /* older segments have no needed entries of this log; 0: any may have */
 };
@@ -63,12 +65,12 @@ struct journal_pending {
     uint64_t number;
     uint32_t log;
     enum hm_message_kind kind;
-    uint64_t last_index;    /* log_append: index of the last entry */
-    struct hm_buf message;  /* encoded, for the record */
-    struct hm_buf snapshot; /* log_snapshot: content of its file */
+    uint64_t last_index;    /* for log_append: the index of the last entry */
+    struct hm_buf message;  /* the message, encoded for a journal record */
+    struct hm_buf snapshot; /* for log_snapshot: the content of the snapshot file */
     struct hm_log_hard_state hard_state;
     uint64_t snapshot_term;
-    unsigned move; /* log_moved: enum journal_move */
+    unsigned move; /* for log_moved: flags of enum journal_move */
 };
 
 /* A snapshot that leaves the log's entries intact. The file is written in the background, and a
@@ -97,13 +99,14 @@ enum journal_upkeep {
 
 struct hm_journal {
     struct hm_journal_config config;
-    struct journal_segment *segments; /* oldest first, numbers without a gap; the last is written */
+    /* Oldest first, with consecutive numbers; records are appended to the last segment. */
+    struct journal_segment *segments;
     size_t segment_count;
     size_t covered; /* number of oldest segments that are obsolete (the reserve); < segment_count */
     size_t reserve; /* maximum number of segments in reserve */
     bool no_reserve;   /* after a failure: delete the whole reserve */
     uint64_t reviewed; /* number of the last segment when hm_journal_review was called */
-    uint32_t salt;     /* without JOURNAL_REUSED */
+    uint32_t salt;     /* salt of the record checksums, without the JOURNAL_REUSED bit */
     struct journal_log *logs;
     size_t log_count;
     struct journal_pending *pending; /* queued for the next batches */
@@ -115,7 +118,7 @@ struct hm_journal {
     bool spare_reused; /* that file is recycled rather than zeroed */
     uint64_t spare_bytes;
     bool spare_refused; /* preallocation failed; retried only when needed */
-    uint64_t durable;   /* highest number that is durable */
+    uint64_t durable;   /* highest write number that is durable */
 
     enum journal_flight flight;
     bool out; /* a batch is in flight */
@@ -124,13 +127,14 @@ struct hm_journal {
     struct hm_buf record; /* header of a new segment, if any, and the record */
     struct hm_buf snapshot;
 
-    uint64_t number;            /* highest that was written or queued */
+    uint64_t number;            /* highest write number that was written or queued */
     struct journal_side *sides; /* at most one per log, plus sides[0] while it is being written */
     size_t side_count;
 
     enum journal_upkeep upkeep; /* purpose of the background batch */
     struct hm_disk_op *upkeep_ops;
-    size_t upkeep_count; /* operations; with JOURNAL_REMOVE also the number of segments */
+    /* Number of operations in that batch; for JOURNAL_REMOVE, also the number of segments. */
+    size_t upkeep_count;
 
     struct hm_arena arena;
     struct hm_disk_op ops[JOURNAL_OPS_MAX];

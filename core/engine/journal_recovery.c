@@ -15,7 +15,7 @@ struct found {
     const struct hm_disk_file *file;
     struct hm_bytes content; /* while the segment is read; owned if the file has a source */
     uint32_t salt;           /* salt of the record checksums */
-    bool blank;              /* zeros only */
+    bool blank;              /* the file contains only zeros */
     bool renamed;            /* renamed to be the next segment, and not written to since */
 };
 
@@ -23,7 +23,7 @@ struct recovery {
     struct hm_journal *journal;
     struct hm_arena arena;  /* for decoded snapshots */
     struct hm_arena record; /* for the record being replayed */
-    struct found *segments; /* by number */
+    struct found *segments; /* sorted by segment number */
     size_t segment_count;
     size_t first; /* the oldest segment that is read; those before it are in reserve */
     struct journal_replay *replays;

@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-#define EMITTED_ENTRIES_MAX 1024u /* in one log_append */
+#define EMITTED_ENTRIES_MAX 1024u /* maximum number of entries in one log_append */
 
 /* Notes that entries are missing; only the first gap is described. */
 #define LACKS(replay, ...) \

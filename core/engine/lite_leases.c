@@ -11,19 +11,20 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LITES_MAX          65536u
-#define UNRECORDED_MAX     4096u /* entries that the log does not have yet */
-#define RETRY_MS           1000u
-#define ANSWER_MS          1000u   /* how long an expired lease waits for the log's answer */
-#define BRAKE_MS           30000u  /* additional wait after a mass expiry */
-#define HEARSAY_MS         600000u /* see is_outweighed */
+#define LITES_MAX      65536u
+#define UNRECORDED_MAX 4096u /* maximum number of entries that are not in the log yet */
+#define RETRY_MS       1000u
+#define ANSWER_MS      1000u  /* how long an expired lease waits for the log's answer */
+#define BRAKE_MS       30000u /* additional wait after a mass expiry */
+/* Minimum inactivity before a keepalive overrides an adopted lease; see is_outweighed. */
+#define HEARSAY_MS         600000u
 #define LAPSED_MIN         3u
 #define LAPSED_TOGETHER_MS 10000u
 #define KEEPERS_PER_REPLY  3u
 #define CLAIMS_MAX         1024u
 #define CHECKS_MS          100u /* rate limit period for signature checks */
-#define CHECKS_MAX         400u /* per period; about 25 ms of CPU time */
-#define CHECKS_ANYBODY_MAX 100u /* share available to any sender */
+#define CHECKS_MAX         400u /* signature checks per period; about 25 ms of CPU time */
+#define CHECKS_ANYBODY_MAX 100u /* checks per period after which only priority checks are made */
 #define CHECK_AGAIN_MS     300u /* interval between a recorded client's priority checks */
 
 void hm_lite_leases_init(struct hm_lite_leases *keeper, const struct hm_id *self, uint64_t seed,
@@ -769,7 +770,8 @@ void hm_lite_leases_submitted(struct hm_lite_leases *keeper, hm_ms now, const st
     case HM_DENIED:
     case HM_BAD_ARGUMENT:
         if (status != HM_STALE && !lease->call && stays_ours(keeper, entry)) {
-            submit_at(keeper, lease, now + RETRY_MS); /* re-adoption would reset the expiry */
+            /* Retry, because adopting the lease again would reset its expiry. */
+            submit_at(keeper, lease, now + RETRY_MS);
         } else {
             refuse_lite_host(keeper, entry, status, reason);
         }

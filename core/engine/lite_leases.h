@@ -54,20 +54,22 @@ struct hm_lease {
     hm_ms expires_at;   /* expiry time of a live lease */
     bool is_unverified; /* adopted from unverified records */
     bool withdrawn;     /* the client deregistered */
-    bool held;          /* mass expiry: pushing the removal is delayed */
+    bool held;          /* the removal is not pushed yet, because many leases expired together */
     /* When to push the removal, unless the log responds first. HM_NEVER if the lease is live or
      * the removal was pushed. */
     hm_ms push_at;
     struct hm_version pushed;    /* newest version that this node pushed or adopted */
     struct hm_version committed; /* version in the log with this node as keeper; zero: none */
     bool submitted;              /* a log request is in flight */
-    hm_ms submit_at;             /* next request; HM_NEVER: none is needed */
+    hm_ms submit_at;             /* time of the next log request; HM_NEVER: none is needed */
 };
 
 struct hm_lite_leases_entry {
     struct hm_id id;
-    uint32_t forgotten;    /* bucket's deletion count at creation; input to the challenge */
-    uint32_t round;        /* input to the challenge */
+    /* Deletion count of the id's hash bucket when the entry was created; an input to the
+     * challenge. */
+    uint32_t forgotten;
+    uint32_t round;        /* counter that is an input to the challenge */
     hm_ms round_until;     /* the first keepalive after this time increments `round` */
     bool recorded;         /* the client is recorded in the log */
     struct hm_lite record; /* the committed record */
@@ -75,7 +77,7 @@ struct hm_lite_leases_entry {
     bool braked;
     struct hm_lease *lease; /* NULL if this node is not the keeper */
     bool wanted;            /* HM_LITE_LEASES_ADOPT was notified */
-    hm_ms check_at;         /* from this time, its signature check has priority */
+    hm_ms check_at;         /* from this time on, checking the client's signature has priority */
 };
 
 /* Returns the newest version of a host that consumers have, committed or pushed, or zero. */
@@ -91,14 +93,14 @@ struct hm_lite_leases {
     struct hm_outbox outbox;
     struct hm_lite_leases_candidate *candidates;
     size_t candidate_count;
-    struct hm_lite_leases_entry *entries; /* dense */
+    struct hm_lite_leases_entry *entries; /* array without gaps */
     size_t count;
     struct hm_index by_id; /* hm_hash_id(0, id) -> slot in `entries` */
     size_t leases;
-    size_t records;     /* entries that are `recorded` */
+    size_t records;     /* number of entries that are `recorded` */
     hm_ms checks_until; /* end of the rate limit period for signature `checks` */
     uint32_t checks;
-    hm_ms next_at; /* next deadline; <= every timer of every lease */
+    hm_ms next_at; /* next deadline; no lease has an earlier timer */
 };
 
 /* Initializes the keeper. `seed` must differ on every start. A keepalive is valid only if it

@@ -7,11 +7,12 @@
 
 #define EXTRA_WAIT_MS 20u   /* delay before the first request: removals come in batches */
 #define ANSWER_MS     100u  /* interval between requests */
-#define TRIES         4u    /* requests before HM_PARTIAL_VIEW_LOST */
-#define LOST_MS       1000u /* interval between requests after that */
+#define TRIES         4u    /* unanswered requests before HM_PARTIAL_VIEW_LOST is notified */
+#define LOST_MS       1000u /* interval between requests after HM_PARTIAL_VIEW_LOST */
 #define REPLIES_MAX   32u
-#define EXTENT_SHIFT  56u  /* converts a distance to 1/256 of the ring */
-#define PEERS_FULL    192u /* above the capacity of all sides: drop unused peers */
+#define EXTENT_SHIFT  56u /* converts a distance to 1/256 of the ring */
+/* Number of peers at which unused peers are dropped; more than all sides can hold. */
+#define PEERS_FULL 192u
 
 void hm_partial_view_init(struct hm_partial_view *slice,
                           const struct hm_partial_view_config *config, uint64_t seed)

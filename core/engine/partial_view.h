@@ -23,8 +23,8 @@
 #include "core/engine/rings.h"
 
 struct hm_partial_view_config {
-    struct hm_id self; /* never in its own slice; need not be a member */
-    uint32_t rings;    /* 1..HM_RINGS_MAX; 0: HM_RINGS_DEFAULT */
+    struct hm_id self; /* this node, which is never in its own view and need not be a member */
+    uint32_t rings;    /* number of rings, 1..HM_RINGS_MAX; 0: HM_RINGS_DEFAULT */
 };
 
 enum hm_partial_view_notice {
@@ -35,7 +35,7 @@ enum hm_partial_view_notice {
 
 /* One direction on one ring. */
 struct hm_partial_view_side {
-    uint8_t known;                 /* consecutive members known; <= HM_RINGS_DEPTH */
+    uint8_t known;                 /* number of consecutive members known; <= HM_RINGS_DEPTH */
     uint8_t peers[HM_RINGS_DEPTH]; /* indexes into hm_partial_view.peers, nearest first */
     uint8_t extent;                /* distance to the farthest peer, in 1/256 of the ring */
 };
@@ -56,7 +56,7 @@ struct hm_partial_view {
     uint64_t self_hash;
     uint64_t position;     /* last applied position of the `members` feed */
     uint64_t others;       /* number of members other than this node */
-    struct hm_peer *peers; /* each is on at least one side */
+    struct hm_peer *peers; /* every peer is on at least one of the `sides` */
     uint8_t count;
     uint8_t capacity;
     bool started;
@@ -64,7 +64,7 @@ struct hm_partial_view {
     uint32_t tries;                     /* requests since the slice was last complete */
     struct hm_partial_view_side *sides; /* 2 * ring: forward; 2 * ring + 1: backward */
     struct hm_partial_view_on_reply *reported;
-    hm_ms request_at; /* next request; HM_NEVER exactly if nothing is missing */
+    hm_ms request_at; /* time of the next request; HM_NEVER exactly if the view is complete */
 };
 
 void hm_partial_view_init(struct hm_partial_view *slice,

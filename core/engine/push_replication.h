@@ -17,12 +17,12 @@ struct hm_push_config {
 
 struct hm_push_target {
     struct hm_peer peer;
-    uint32_t roles;          /* bit mask */
+    uint32_t roles;          /* bit mask of the consumer's roles */
     bool reached;            /* selected to receive pushes */
     uint64_t score;          /* sort key, descending; this node sorts first */
-    struct hm_version acked; /* highest version that it acknowledged */
-    uint32_t tries;          /* pushes of the present version */
-    hm_ms retry_at;          /* next push; HM_NEVER once acknowledged */
+    struct hm_version acked; /* highest version that the consumer has acknowledged */
+    uint32_t tries;          /* number of pushes of the current version */
+    hm_ms retry_at;          /* time of the next push; HM_NEVER once acknowledged */
 };
 
 /* The state of the engine that pushes a host's config to consumers. */
@@ -30,7 +30,7 @@ struct hm_pusher {
     struct hm_push_config config;
     struct hm_random random;
     struct hm_outbox outbox;
-    struct hm_version version; /* zero: nothing published */
+    struct hm_version version; /* version of the config; zero: nothing is published */
     struct hm_bytes body;      /* the config, owned */
     struct hm_push_target *targets;
     size_t count;

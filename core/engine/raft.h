@@ -31,12 +31,12 @@ struct hm_raft_config {
     uint32_t log;               /* id of the log; 0 is the event log */
     struct hm_peer self;        /* this node */
     hm_ms election_ms;          /* [300] election timeout, randomized up to twice this */
-    hm_ms heartbeat_ms;         /* [50] */
+    hm_ms heartbeat_ms;         /* [50] interval between heartbeats */
     uint64_t seed;              /* seeds the election timers */
-    uint32_t batch_entries_max; /* [1024] in one message or write, at most 4096 */
-    uint32_t batch_bytes_max;   /* [1 MiB] in one message or write, at most 4 MiB */
+    uint32_t batch_entries_max; /* [1024] entries in one message or write, at most 4096 */
+    uint32_t batch_bytes_max;   /* [1 MiB] size of one message or write, at most 4 MiB */
     uint32_t inflight_max;      /* [64] unacknowledged appends per peer, at most 1024 */
-    uint64_t queue_bytes_max;   /* [16 MiB] of entries proposed and not committed */
+    uint64_t queue_bytes_max;   /* [16 MiB] total size of proposed, uncommitted entries */
     uint32_t trailing_entries;  /* [2048] applied entries kept in memory for followers that lag */
     /* [0] Limit on committed entries accepted into memory while the disk has failed. Must be 0
      * if hm_raft_hand_on is used, because the state could be ahead of the writes. */

@@ -10,7 +10,7 @@
 
 /* Entries base_index + 1 .. base_index + count; base is what precedes them (0, 0 in a new log). */
 struct raft_log {
-    struct hm_entry *entries; /* bodies are owned */
+    struct hm_entry *entries; /* the log owns the bodies of the entries */
     size_t count;
     uint64_t base_index;
     uint64_t base_term;
@@ -36,7 +36,7 @@ struct raft_write {
 /* A wall clock, as its difference from this node's monotonic clock. */
 struct raft_clock {
     bool known;
-    uint64_t offset; /* wall - now, modulo 2^64 */
+    uint64_t offset; /* wall clock minus monotonic clock, modulo 2^64 */
 };
 
 enum raft_peer_state {
@@ -49,10 +49,11 @@ enum raft_peer_state {
 struct raft_peer {
     struct hm_peer peer;
     bool voting;
-    hm_ms leaving_until; /* if not 0: removed, and notified of that until this time */
+    /* The removed peer is notified of its removal until this time; 0: not removed. */
+    hm_ms leaving_until;
     enum raft_peer_state state;
     uint64_t match; /* the node's log is durable and equal to the leader's up to here */
-    uint64_t next;  /* next entry to send */
+    uint64_t next;  /* index of the next entry to send */
     uint64_t commit_sent;
     hm_ms commit_sent_at; /* when the last commit-only message was sent */
     uint64_t round_acked;
@@ -67,7 +68,7 @@ struct raft_peer {
     uint32_t flights_count;
     struct raft_snapshot *snapshot; /* being sent; NULL unless RAFT_SNAPSHOT */
     uint64_t offset;
-    hm_ms chunk_at; /* when the unacknowledged chunk was sent, or HM_NEVER */
+    hm_ms chunk_at; /* when the unacknowledged snapshot chunk was sent, or HM_NEVER */
 };
 
 struct raft_read {
@@ -90,7 +91,7 @@ struct hm_raft {
     struct hm_peer leader;   /* leader of this term; zero if unknown */
     bool has_leader_contact; /* `leader_contact_at` is valid */
     hm_ms leader_contact_at;
-    hm_ms election_at;       /* HM_NEVER where no election may start */
+    hm_ms election_at;       /* when to start an election; HM_NEVER: no election may start */
     hm_ms timeout_extension; /* election timeout extension after late heartbeats */
     hm_ms patient_until;
     bool failed;            /* a write to the disk failed */
@@ -99,38 +100,42 @@ struct hm_raft {
     bool current;     /* see hm_raft_is_current */
     bool forgot;      /* this node has lost votes or acknowledged entries; see hm_raft_abstains */
     bool all_present; /* see hm_raft_note_all_present */
-    hm_ms wants_all_until; /* see awaits_prevotes */
-    hm_ms votes_at;        /* after a restart, no votes are granted before this time */
+    /* Until this time, an election may wait for the pre-votes of all voters; see
+     * awaits_prevotes. */
+    hm_ms wants_all_until;
+    hm_ms votes_at; /* after a restart, no votes are granted before this time */
 
     struct raft_log log;
     struct hm_voter base_voters[HM_RAFT_VOTERS_MAX]; /* the configuration at the log's base */
     uint32_t base_voters_count;
-    uint64_t commit; /* applied <= commit <= last index */
+    uint64_t commit; /* commit index; applied <= commit <= last index */
     uint64_t applied;
-    struct raft_snapshot *snapshot; /* NULL: none yet */
+    struct raft_snapshot *snapshot; /* the latest snapshot; NULL: none yet */
     uint64_t snapshot_number;       /* number of the write of `snapshot` */
     bool installing;                /* `snapshot` came from the leader and is not applied yet */
     struct raft_snapshot *lent;     /* snapshot referenced by pending effects, or NULL */
     size_t wanted_entries; /* entries applied since the last snapshot or HM_RAFT_SNAPSHOT_WANTED */
     size_t wanted_bytes;
-    uint64_t queued_bytes; /* proposed and not applied; <= queue_bytes_max */
+    /* Size of the proposed entries that are not applied yet; <= queue_bytes_max. */
+    uint64_t queued_bytes;
 
     uint64_t number;          /* number of the last PERSIST */
-    uint64_t durable_number;  /* <= number */
+    uint64_t durable_number;  /* number of the last durable write; <= number */
     uint64_t hard_number;     /* number of the last write of (term, vote) */
     bool hard_dirty;          /* (term, vote) changed since that write */
-    uint64_t commit_saved;    /* in the last hard state written; <= durable_index */
-    uint64_t commit_number;   /* number of that write */
+    uint64_t commit_saved;    /* commit index in the last hard state written; <= durable_index */
+    uint64_t commit_number;   /* number of the write that saved `commit_saved` */
     uint64_t commit_restored; /* commit index from the journal, until it is applied; 0: none */
     struct raft_write *writes;
     size_t writes_count;
-    uint64_t unsaved;       /* first entry not handed to PERSIST */
+    uint64_t unsaved;       /* index of the first entry that was not passed to a PERSIST effect */
     uint64_t durable_index; /* this node's log is on disk up to here; < unsaved */
 
     struct hm_voter voters[HM_RAFT_VOTERS_MAX]; /* the latest configuration in the log */
     uint32_t voters_count;
-    uint64_t voters_index; /* index of that entry; 0 if from the snapshot or absent */
-    bool was_in;           /* this node has been in a configuration */
+    /* Index of the configuration's entry; 0: it is from the snapshot, or absent. */
+    uint64_t voters_index;
+    bool was_in; /* this node has been in a configuration */
     /* This node may campaign: it is a voter, or its removal may not be committed yet. */
     bool campaigns;
     /* Index of the committed entry that removed this node, until HM_RAFT_REMOVED is notified; 0:
@@ -146,8 +151,10 @@ struct hm_raft {
     bool requested;
     hm_ms campaigned_at; /* start of the last real election */
     bool by_transfer;
-    hm_ms silent_until; /* see is_contradicted; 0: this leader has contradicted nothing */
-    hm_ms depose_at;    /* raft_depose does nothing before this time */
+    /* End of the wait after the leader contradicted this node's log (see is_contradicted); 0: no
+     * contradiction. */
+    hm_ms silent_until;
+    hm_ms depose_at; /* raft_depose does nothing before this time */
 
     /* voters: a vote that is sent as soon as it is durable */
     bool vote_due;

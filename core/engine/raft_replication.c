@@ -2,8 +2,10 @@
 #include "core/base/assert.h"
 #include "core/engine/raft_internal.h"
 
-#define COMMIT_REST_MS   2u /* minimum interval between commit-only messages */
-#define SILENT_ELECTIONS 8u /* longer than a leader survives without a quorum */
+#define COMMIT_REST_MS 2u /* minimum interval between commit-only messages */
+/* Wait after a contradiction, in election timeouts; longer than a leader survives without a
+ * quorum. */
+#define SILENT_ELECTIONS 8u
 
 /* ---- the leader's side ---- */
 

@@ -354,7 +354,7 @@ enum hm_status raft_on_snapshot_reply(struct hm_raft *raft, const struct hm_peer
 static void reply_to_chunk(struct hm_raft *raft, uint64_t index, uint64_t offset)
 {
     if (!raft_hard_is_durable(raft) || hm_id_is_none(&raft->leader.id)) {
-        return; /* the leader sends it again */
+        return; /* the leader will send the chunk again */
     }
     struct hm_message message =
         HM_MSG(snapshot_reply, .log = raft->config.log, .generation = raft->generation,

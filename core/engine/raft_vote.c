@@ -7,8 +7,9 @@
 #define DEPOSE_ELECTIONS        10u
 #define HOLD_ELECTIONS          3u
 #define RANDOM_TERMS_MAX        1000u
-#define TERMS_AHEAD_MAX         10u /* lead of the term over a correct clock after rapid elections */
-#define CLOCK_TERM_MAX          0xf0000000u /* a later time means a wrong clock; see TERM_STEP */
+/* How far rapid elections may advance the term beyond a correct clock's seconds. */
+#define TERMS_AHEAD_MAX 10u
+#define CLOCK_TERM_MAX  0xf0000000u /* a later time means a wrong clock; see TERM_STEP */
 
 void raft_default_times(struct hm_raft_config *config)
 {

@@ -10,11 +10,12 @@
 
 #define ROUND_MS         1000u      /* interval between two summaries */
 #define HOLD_MS          10000u     /* how long a config is buffered for an unknown host */
-#define HELD_MAX         1000u      /* buffered configs */
-#define HELD_BYTES_MAX   (4u << 20) /* total size of the buffered configs */
+#define HELD_MAX         1000u      /* maximum number of buffered configs */
+#define HELD_BYTES_MAX   (4u << 20) /* maximum total size of the buffered configs */
 #define CONFIG_BYTES_MAX (1u << 20)
-#define DELTAS_BYTES_MAX (256u << 10) /* per message, unless a single config is larger */
-#define SOON_MS          20u          /* delay that coalesces changes into one summary */
+/* Maximum size of the configs in one message, unless a single config is larger. */
+#define DELTAS_BYTES_MAX (256u << 10)
+#define SOON_MS          20u /* delay that coalesces changes into one summary */
 #define VERSIONS_MAX     65536u
 #define DELTAS_MAX       1024u
 
@@ -155,7 +156,7 @@ void hm_reconcile_set_peers(struct hm_reconcile *reconcile, const struct hm_peer
         reconcile->peers[i] = peers[i];
     }
     reconcile->peer_count = count;
-    reconcile->turn = count; /* they are shuffled before the next summary */
+    reconcile->turn = count; /* forces a shuffle of the peers before the next summary */
 }
 
 /* ---- comparing ---- */
@@ -250,7 +251,7 @@ static void send_deltas(struct hm_reconcile *reconcile, const struct hm_peer *to
         HM_SORT(theirs, reported, compare_hosts);
     }
     struct hm_host_state *deltas = hm_alloc(DELTAS_MAX, sizeof *deltas);
-    HM_LOCAL(hm_buf, configs); /* concatenated */
+    HM_LOCAL(hm_buf, configs); /* the encoded configs, concatenated */
     struct hm_reconcile_host host;
     uint32_t count = 0;
     for (size_t cursor = 0; count < DELTAS_MAX && next_host(reconcile, &cursor, &host);) {

@@ -37,7 +37,7 @@ struct hm_reconcile_hosts {
 
 /* A buffered config whose host is not a member yet. */
 struct hm_reconcile_held {
-    struct hm_host_state state; /* its config is owned */
+    struct hm_host_state state; /* owns the config that it points to */
     hm_ms until;
 };
 
@@ -45,12 +45,12 @@ struct hm_reconcile {
     struct hm_reconcile_hosts hosts;
     struct hm_random random;
     struct hm_outbox outbox;
-    struct hm_reconcile_held *held; /* one for each host */
+    struct hm_reconcile_held *held; /* buffered configs, at most one for each host */
     size_t held_count;
     size_t held_bytes;
-    struct hm_peer *peers; /* shuffled */
+    struct hm_peer *peers; /* in random order */
     size_t peer_count;
-    size_t turn;    /* next in `peers` */
+    size_t turn;    /* index in `peers` of the next summary's recipient */
     hm_ms round_at; /* when the next summary is sent */
     hm_ms soon_at;  /* extra summary after a change, or HM_NEVER */
 };

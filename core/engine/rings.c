@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define BLOCK_MAX 256u /* members of a block */
+#define BLOCK_MAX 256u /* maximum number of members in a block */
 
 /* The position of a member in the blocks of a ring, or its insertion point. */
 struct spot {

@@ -20,7 +20,7 @@ uint64_t hm_ring_hash(const struct hm_id *id);
 uint64_t hm_ring_position(uint32_t ring, uint64_t hash);
 
 struct hm_rings_config {
-    uint32_t rings; /* 1..HM_RINGS_MAX; 0: HM_RINGS_DEFAULT */
+    uint32_t rings; /* number of rings, 1..HM_RINGS_MAX; 0: HM_RINGS_DEFAULT */
     /* Returns the id of a member, which must not change while the member is on the rings. */
     const struct hm_id *(*id_of)(const void *context, uint32_t member);
     const void *context;
@@ -29,7 +29,7 @@ struct hm_rings_config {
 /* Consecutive members of one ring. */
 struct hm_rings_block {
     uint32_t *members;
-    uint32_t count; /* at least 1 */
+    uint32_t count; /* number of members in the block; at least 1 */
 };
 
 /* One ring, in blocks, so that adding or removing a member moves one block at most. */
@@ -42,7 +42,7 @@ struct hm_rings_ring {
 struct hm_rings {
     struct hm_rings_config config;
     struct hm_rings_ring rings[HM_RINGS_MAX];
-    size_t count; /* members */
+    size_t count; /* number of members */
 };
 
 void hm_rings_init(struct hm_rings *rings, const struct hm_rings_config *config);

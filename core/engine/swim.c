@@ -4,28 +4,32 @@
 #include "core/base/memory.h"
 #include "core/engine/swim_internal.h"
 
-#define INDIRECT_EACH             4u   /* concurrent indirect probes per requester */
-#define TIMEOUT_MS                150u /* per probe phase, in addition to line_ms() */
-#define LINE_MOST_MS              1000u
-#define NONCE_TIME                0xfffull
-#define HELPERS                   3u   /* indirect probes after a failed direct probe */
-#define REFUSAL_WINDOW_MS         300u /* HM_SWIM_REFUSALS within this time mean a crash */
-#define TRIES                     5u   /* pings per direct probe, to tolerate packet loss */
-#define REFUSED_TRY_MS            30u  /* ping interval after a refusal */
-#define STOPPING_PROBE_MS         500u
-#define GRACE_MOST_S              3600u
-#define STOP_MOST_MS              10000u /* a stopping member that acks after this is alive */
-#define STALLED_MS                100u   /* a tick delayed by more indicates a local stall */
-#define COPIES                    3u     /* pings of one probe within TOGETHER_MS mean a stall */
+#define INDIRECT_EACH 4u   /* concurrent indirect probes per requester */
+#define TIMEOUT_MS    150u /* timeout of each probe phase, in addition to line_ms() */
+#define LINE_MOST_MS  1000u
+#define NONCE_TIME    0xfffull
+/* Number of helpers for indirect probes after a failed direct probe. */
+#define HELPERS           3u
+#define REFUSAL_WINDOW_MS 300u /* HM_SWIM_REFUSALS within this time mean a crash */
+#define TRIES             5u   /* pings per direct probe, to tolerate packet loss */
+#define REFUSED_TRY_MS    30u  /* ping interval after a refusal */
+#define STOPPING_PROBE_MS 500u
+#define GRACE_MOST_S      3600u
+#define STOP_MOST_MS      10000u /* a stopping member that acks after this is alive */
+#define STALLED_MS        100u   /* a tick delayed by more indicates a local stall */
+/* This many pings of one probe within TOGETHER_MS indicate a local stall. */
+#define COPIES                    3u
 #define TOGETHER_MS               10u
 #define STALL_REPORT_MS           10000u /* how long acks report a stall */
 #define SLOWED_MOST               10u    /* maximum probe delay in poor health, in intervals */
 #define TURN_MOST                 32u    /* maximum probe delay an ack may request, in intervals */
 #define NEWCOMERS_FEW             2u
 #define NEW_MEMBER_TIMEOUT_FACTOR 4u /* timeout multiplier for a new member's first ack */
-#define ROUND                     8u /* intervals in which each observer of a subject probes it once */
-#define REFUTED_AHEAD             1024u /* maximum incarnation increase per refutation */
-#define ANSWERS                   4u    /* round-trip times that refusals must span */
+/* Number of probe intervals in which every observer probes a subject once. */
+#define ROUND         8u
+#define REFUTED_AHEAD 1024u /* maximum incarnation increase per refutation */
+/* Minimum time that the refusals must span, in round-trip times. */
+#define ANSWERS 4u
 
 /* ---- setting up ---- */
 
@@ -116,7 +120,8 @@ static void report_gone(struct hm_swim *swim, struct hm_swim_member *member)
 static void probe_sooner(hm_ms now, struct hm_swim_member *member)
 {
     hm_ms soon = now + HM_SWIM_INTERVAL_MS;
-    bool later = member->regular_at > soon && !member->temporary; /* not for temporary members */
+    /* For a temporary member, `regular_at` is the expiry. */
+    bool later = member->regular_at > soon && !member->temporary;
     member->regular_at = later ? soon : member->regular_at;
 }
 
@@ -790,7 +795,7 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
         /* A refuted suspicion is not a confirmation, but the member is still probed. Incarnation
          * 0 comes from an observer that never reached the member, and does count. */
     } else if (hm_id_is_none(&suspicion->by)) {
-        member->confirmed = HM_SWIM_CONFIRMERS_MAX; /* raised by the control plane */
+        member->confirmed = HM_SWIM_CONFIRMERS_MAX; /* the suspicion comes from the control plane */
     } else if (!known && member->confirmed < HM_SWIM_CONFIRMERS_MAX && suspicion->suspected &&
                !hm_id_equal(&suspicion->by, &swim->config.self.id)) {
         member->confirmers[member->confirmed++] = by;

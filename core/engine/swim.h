@@ -16,12 +16,12 @@
 
 #define HM_SWIM_CONFIRMERS_MAX 3u     /* confirmations that shorten a suspicion (Lifeguard's K) */
 #define HM_SWIM_INDIRECT_MAX   32u    /* concurrent probes on behalf of other nodes */
-#define HM_SWIM_HEALTH_MAX     8u     /* Lifeguard's S */
+#define HM_SWIM_HEALTH_MAX     8u     /* maximum local health multiplier (Lifeguard's S) */
 #define HM_SWIM_TEMPORARY_MS   10000u /* how long a temporary member is monitored */
 #define HM_SWIM_REFUSALS       3u     /* refused pings that indicate a crash */
 #define HM_SWIM_HISTORY        10u    /* regular direct probes whose outcome is remembered */
 #define HM_SWIM_HISTORY_BAD    4u     /* failures that indicate one-way loss (Rapid, 4.1) */
-#define HM_SWIM_HISTORY_GOOD   1u     /* one-way loss ends at this many failures */
+#define HM_SWIM_HISTORY_GOOD   1u     /* one-way loss ends when the failures drop to this number */
 
 #define HM_SWIM_INTERVAL_MS 800u /* interval at which each node is probed */
 
@@ -51,12 +51,12 @@ enum hm_swim_state {
 /* A probe is direct for timeout_ms, then indirect through helpers for another timeout_ms. */
 struct hm_swim_probe {
     hm_ms begun;
-    hm_ms try_at;   /* next ping of this probe */
+    hm_ms try_at;   /* time of the probe's next ping */
     uint32_t nonce; /* echoed by the matching ack */
     uint32_t timeout_ms;
-    uint8_t tries;     /* pings sent */
-    uint8_t requested; /* helpers asked for an indirect probe */
-    uint8_t nacked;    /* helpers that sent a nack; <= asked */
+    uint8_t tries;     /* number of pings sent */
+    uint8_t requested; /* number of helpers asked for an indirect probe */
+    uint8_t nacked;    /* number of helpers that sent a nack; <= requested */
     bool active;
     bool regular;  /* a scheduled probe, counted for one-way loss; otherwise urgent */
     bool indirect; /* the probe is in its indirect phase */
@@ -65,21 +65,23 @@ struct hm_swim_probe {
 /* Fields are ordered by size, without padding: a simulation has a million of these. */
 struct hm_swim_member {
     struct hm_peer peer;
-    uint32_t confirmers[HM_SWIM_CONFIRMERS_MAX]; /* hashes of their ids */
-    uint32_t failed_nonce;                       /* last failed regular probe; 0 after a late ack */
-    uint64_t incarnation;                        /* highest seen; 0 if the member never responded */
+    /* Hashed ids of the nodes that confirmed the suspicion. */
+    uint32_t confirmers[HM_SWIM_CONFIRMERS_MAX];
+    uint32_t failed_nonce; /* nonce of the last failed regular probe; 0 after a late ack */
+    uint64_t incarnation;  /* highest incarnation seen; 0: the member never responded */
     struct hm_swim_probe probe;
-    hm_ms regular_at;  /* next regular probe; for a temporary member, its expiry */
-    hm_ms urgent_at;   /* next urgent probe; HM_NEVER: none */
-    hm_ms since;       /* when the member became suspect or stopping, or was added */
-    hm_ms sign_at;     /* while stopping: last ack or refusal, which shows that the machine is up */
-    hm_ms refused_at;  /* time of the first of `refusals` */
-    uint16_t failures; /* bit i: the regular direct probe i ago failed; HM_SWIM_HISTORY bits */
-    uint16_t grace_s;  /* while stopping: the grace period */
+    hm_ms regular_at; /* time of the next regular probe; for a temporary member, its expiry */
+    hm_ms urgent_at;  /* time of the next urgent probe; HM_NEVER: none */
+    hm_ms since;      /* when the member became suspect or stopping, or was added */
+    hm_ms sign_at;    /* while stopping: last ack or refusal, which shows that the machine is up */
+    hm_ms refused_at; /* time of the first of `refusals` */
+    /* Bit i is set if the regular direct probe i probes ago failed; HM_SWIM_HISTORY bits. */
+    uint16_t failures;
+    uint16_t grace_s;   /* while stopping: the grace period */
     uint16_t answer_ms; /* smoothed round-trip time; 0 if unknown */
     uint8_t state;      /* enum hm_swim_state */
     uint8_t confirmed;  /* entries in `confirmers`; <= HM_SWIM_CONFIRMERS_MAX */
-    uint8_t refusals;   /* < HM_SWIM_REFUSALS */
+    uint8_t refusals;   /* number of recently refused pings; < HM_SWIM_REFUSALS */
     bool refusable : 1; /* no refusal has been counted for the latest ping */
     bool knows : 1;     /* the last ping was acked, so the next may use a brief frame */
     bool lossy : 1;     /* reported as gone for one-way loss */
@@ -95,7 +97,7 @@ struct hm_swim_indirect_probe {
     uint32_t requester_nonce;
     uint32_t nonce;
     hm_ms again_at; /* time of the second ping; HM_NEVER once sent */
-    hm_ms until;    /* a later ack is not forwarded */
+    hm_ms until;    /* an ack that arrives after this time is not forwarded */
 };
 
 struct hm_swim {
@@ -108,7 +110,7 @@ struct hm_swim {
     uint32_t health;      /* Lifeguard's local health multiplier; 0 is healthy */
     /* pings of one probe that arrived together, which indicates a local stall */
     uint32_t seen_count;
-    struct hm_swim_member *members; /* subjects, then temporary ones */
+    struct hm_swim_member *members; /* the subjects first, then the temporary members */
     size_t count;
     struct hm_peer *helpers; /* for indirect probes, besides the subjects */
     size_t helper_count;
@@ -116,11 +118,11 @@ struct hm_swim {
     size_t indirect_count;
     hm_ms turn_at;       /* next probe time assigned to the latest observer */
     hm_ms given_at;      /* when `turn_at` was assigned */
-    uint32_t turn_nonce; /* nonce of that observer's ping */
+    uint32_t turn_nonce; /* nonce of the ping that `turn_at` was assigned to */
     uint32_t seen_nonce; /* nonce of the last ping received */
     hm_ms seen_at;
     hm_ms stalled_until; /* until this time, acks report a local stall */
-    hm_ms due;           /* next deadline; <= all timers above */
+    hm_ms due;           /* next deadline; no timer above is earlier */
 };
 
 void hm_swim_init(struct hm_swim *swim, const struct hm_swim_config *config, uint64_t seed);

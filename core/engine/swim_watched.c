@@ -4,7 +4,7 @@
 
 #include "core/base/memory.h"
 
-#define WATCHED_MAX    1024u /* no temporary members are added beyond this */
+#define WATCHED_MAX    1024u /* no temporary member is added beyond this number of members */
 #define HELPERS_ENOUGH 7u    /* helpers for indirect probes, including the subjects */
 
 struct hm_swim_member *hm_swim_find(const struct hm_swim *swim, const struct hm_id *id)
@@ -158,7 +158,8 @@ struct hm_swim_member *hm_swim_add_temporary(struct hm_swim *swim, hm_ms now,
     struct hm_swim_member *member = &HM_APPEND(swim->members, swim->count);
     *member = new_member(swim, now, &peer);
     member->temporary = true;
-    member->regular_at = now + HM_SWIM_TEMPORARY_MS; /* expiry */
+    /* For a temporary member, this is the expiry. */
+    member->regular_at = now + HM_SWIM_TEMPORARY_MS;
     member->incarnation = about->incarnation;
     return member;
 }

@@ -32,20 +32,20 @@ struct hm_address_monitor {
     struct hm_address_monitor_config config;
     struct hm_key key;
     enum hm_log_level log_level;
-    struct hm_sockets adopted; /* sockets that the caller opened; .udp 0: none */
+    struct hm_sockets adopted; /* sockets that the caller opened; `udp` is 0 if there are none */
     int lock;                  /* lock on the data directory, held between daemons too; -1: none */
-    int control_fd;            /* the control socket, likewise; -1: none */
+    int control_fd;            /* the control socket, kept open between daemons too; -1: none */
     struct hm_addr last;       /* address of the last run, or the one that the node moves to */
     struct hm_join_routes *routes;
     hm_ms routes_at; /* time of the last lookup */
     int watch_fd;
-    struct hm_watch *watch; /* NULL: changes are not reported, so the timer polls */
+    struct hm_watch *watch; /* watches for address changes; NULL: unavailable, so the timer polls */
     struct hm_timer *look;
     struct hm_timer *restart;
-    struct hm_daemon *daemon; /* NULL: there is no suitable address */
+    struct hm_daemon *daemon; /* the running daemon; NULL: there is no suitable address */
     struct hm_standby *standby;
     struct hm_selected_address own; /* address of the daemon */
-    hm_ms lost_at;                  /* time since the address is missing; 0: it is there */
+    hm_ms lost_at;                  /* when the address disappeared; 0: the address is present */
     char why[WHY_BYTES];            /* what the node waits for; empty: nothing */
     bool changed;                   /* the machine's addresses changed since the last check */
     bool ready;

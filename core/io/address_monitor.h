@@ -35,8 +35,8 @@ struct hm_address_monitor_config {
     const char *data;         /* data directory; NULL: no persistence */
     int lock;                 /* lock from hm_disk_lock, taken over; 0: acquire the lock */
     const char *control;      /* path of a control socket to create; NULL: none */
-    int control_fd;           /* or a listener of hm_control_listen, taken over; 0: none */
-    bool shared_user;         /* this and the following fields are as in hm_daemon_config */
+    int control_fd;   /* alternatively, a listener from hm_control_listen, taken over; 0: none */
+    bool shared_user; /* this and the following fields are as in hm_daemon_config */
     const char *const *join;
     size_t join_count;
     struct hm_socket_handover *kept;

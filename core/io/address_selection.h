@@ -25,8 +25,8 @@ enum hm_address_source {
 /* An address in `join`, and the route to it. */
 struct hm_join_route {
     struct hm_addr addr;
-    struct hm_addr source; /* source address of packets to it; none: there is no route */
-    bool own;              /* it is an address of this machine */
+    struct hm_addr source; /* source address of packets to the peer; none: there is no route */
+    bool own;              /* the peer's address belongs to this machine */
     bool answered;         /* a connection from `source` was accepted */
 };
 
@@ -38,7 +38,7 @@ struct hm_address_inputs {
     bool on_loopback;         /* all addresses in `join` are loopback: a single-machine cluster */
     const struct hm_join_route *peers;
     size_t peer_count;
-    struct hm_addr route4; /* sources of the default routes; none: there is none */
+    struct hm_addr route4; /* source address of the default route; none: there is no such route */
     struct hm_addr route6;
     struct hm_addr last; /* address of the last run; none or loopback: there was none */
     bool last_here;
@@ -49,7 +49,7 @@ struct hm_address_inputs {
 
 struct hm_selected_address {
     enum hm_address_source kind;
-    struct hm_addr addr; /* port 0; none if the kind is HM_ADDRESS_SOURCE_NONE */
+    struct hm_addr addr; /* the address, with port 0; none for HM_ADDRESS_SOURCE_NONE */
 };
 
 /* Returns the best address. For a running node, `facts->last` is its current address. */

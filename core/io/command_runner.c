@@ -21,7 +21,7 @@
 struct job {
     struct hm_buf texts;
     struct hm_buf input;
-    size_t variable_count; /* includes PATH */
+    size_t variable_count; /* number of environment variables, including PATH */
 };
 
 struct slot {
@@ -177,7 +177,7 @@ static int begin_job(struct hm_module_runner *runner, struct job *job)
     int why = spawn_command(job, input, &slot->pid);
     close(input);
     if (why != 0) {
-        slot->pid = 0; /* hm_child_process_start may have written to it */
+        slot->pid = 0; /* the failed hm_child_process_start may have set the pid */
         return why;
     }
     why = watch_end(slot, io);

@@ -176,7 +176,8 @@ enum hm_status hm_control_request(struct hm_control_client *client,
         answer->kind = HM_MSG_NONE;
         return status;
     }
-    hm_message_make_plain(answer, arena); /* much of the text comes from other nodes */
+    /* Sanitize the text, much of which comes from other nodes. */
+    hm_message_make_plain(answer, arena);
     return answer->kind == want ? HM_OK : HM_BAD_BYTES;
 }
 

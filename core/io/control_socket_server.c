@@ -27,10 +27,10 @@ struct connection {
     struct hm_watch *watch;
     struct hm_buf in;
     struct hm_buf out;
-    size_t out_at; /* bytes before this are written */
+    size_t out_at; /* offset of the first output byte not yet written */
     bool dirty;    /* has output for the next flush */
     bool waits;    /* the socket's buffer is full */
-    bool doomed;   /* shut down; the loop will see the end and close it */
+    bool doomed;   /* the socket is shut down; the loop closes it on end of file */
 };
 
 struct hm_control_server {

@@ -32,7 +32,7 @@
 #define MEMORY_MS     1000u /* minimum interval between readings of the memory usage */
 #define BUSY_MS       100u  /* CPU time between two polls that is logged as a stall */
 #define COUNTERS_OWN  18u
-#define COUNTERS_MAX  (COUNTERS_OWN + 2u) /* including the caller's counters */
+#define COUNTERS_MAX  (COUNTERS_OWN + 2u) /* maximum number of counters, including the caller's */
 
 struct hm_daemon {
     uv_loop_t *loop;
@@ -52,8 +52,9 @@ struct hm_daemon {
     struct hm_timer *timer;
     hm_ms armed;       /* the time that `timer` is set for */
     uv_check_t *check; /* runs after each poll of the loop */
-    uv_idle_t *due;    /* active: the timer fired, and the node's tick comes after the next poll */
-    bool fed;          /* the node received input in this loop iteration; its actions are pending */
+    /* Active if the timer has fired; the node's tick then runs after the next poll. */
+    uv_idle_t *due;
+    bool fed; /* the node received input in this loop iteration; its actions are pending */
     uv_prepare_t *prepare;    /* runs before each poll */
     uint64_t computed_us;     /* this thread's CPU time at the last poll */
     uint64_t longest_busy_us; /* maximum CPU time between two polls */
@@ -494,7 +495,7 @@ static void on_module_ready(void *user, int events)
 {
     const struct hm_module_watch *watch = user;
     before_module(watch->daemon);
-    watch->ready(watch->user, events); /* it may free the watch */
+    watch->ready(watch->user, events); /* the callback may free the watch */
 }
 
 static struct hm_module_watch *module_watch(void *context, int fd, int events,

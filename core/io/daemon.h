@@ -32,7 +32,7 @@ struct hm_daemon_config {
      * the caller's counters (at most 2). */
     const struct hm_node_config *node;
     const struct hm_key *key;
-    struct hm_sockets sockets; /* taken over, also on failure */
+    struct hm_sockets sockets; /* the daemon takes ownership, even on failure */
     const char *data;          /* data directory, locked by the caller; NULL: no persistence */
     int control_fd;            /* descriptor of hm_control_listen, taken over on success; 0: none */
     bool shared_user;        /* the user is shared, as with nginx workers: only root gets privileged

@@ -246,7 +246,7 @@ void hm_datagrams_flush(struct hm_transport *transport)
             transport->counters.dropped++;
             sent++;
             tries = 0;
-        } /* else retry: the error may belong to an earlier datagram */
+        } /* otherwise retry, because the error may belong to an earlier datagram */
     }
     transport->datagram_count = 0;
     hm_buf_clear(&transport->frames);

@@ -22,7 +22,7 @@
 struct batch {
     struct batch *next;
     uint64_t number;
-    uint64_t sync_ns;  /* longest sync in this batch; 0: it has none */
+    uint64_t sync_ns;  /* duration of the batch's longest sync; 0: no sync */
     uint64_t failures; /* failures reported by `done` when the batch was submitted */
     enum hm_status status;
     size_t count;
@@ -48,7 +48,7 @@ struct hm_disk {
     bool memory;
     uint64_t failures_logged;
     struct hm_disk_times *times;
-    uint64_t latest[LATEST]; /* times of syncs in microseconds; 0: none yet */
+    uint64_t latest[LATEST]; /* durations of the latest syncs in microseconds; 0: unused slot */
     uint64_t sorted[LATEST]; /* the same durations, sorted */
     uint64_t timed;          /* total number of syncs measured */
 
@@ -233,7 +233,8 @@ static enum hm_status replace_file(struct hm_disk *disk, const struct hm_disk_op
         status = record_failure();
     }
     if (status == HM_OK) {
-        hm_disk_give_file(disk->directory, fd); /* only now: the old content may have been root's */
+        /* Change the owner only after the old content, which may have been root's, is gone. */
+        hm_disk_give_file(disk->directory, fd);
     }
     if (close(fd) != 0 && status == HM_OK) {
         status = record_failure();

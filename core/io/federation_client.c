@@ -21,7 +21,7 @@ struct hm_cluster_request {
     enum hm_status status; /* reported when the timer fires */
     bool greeted;
     uint8_t ours[HM_PREAMBLE_BYTES];
-    struct hm_stream_seal seal; /* opens the response */
+    struct hm_stream_seal seal; /* decrypts the response */
     struct hm_buf question;
     struct hm_buf got;
 };
@@ -106,7 +106,7 @@ static void on_ready(void *user, int events)
     struct hm_cluster_request *request = user;
     size_t before = request->got.size;
     size_t wanted = HM_PREAMBLE_BYTES;
-    if (events & HM_WATCH_WRITE) { /* connected */
+    if (events & HM_WATCH_WRITE) { /* the connection attempt has completed */
         hm_watch_set(request->watch, HM_WATCH_READ);
         if (send(request->fd, request->ours, sizeof request->ours, MSG_NOSIGNAL) !=
             (ssize_t)sizeof request->ours) {

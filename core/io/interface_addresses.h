@@ -8,7 +8,7 @@
 
 /* An address of an interface that is up. */
 struct hm_link_addr {
-    struct hm_addr addr; /* port 0 */
+    struct hm_addr addr; /* an address of the interface, with port 0 */
     uint8_t prefix_bits; /* prefix length of its network */
     bool spare;       /* probably unreachable from other machines: link-local IPv4, no carrier, or a
                         bridge such as docker0 */

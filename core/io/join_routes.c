@@ -13,7 +13,7 @@ struct target {
     struct hm_addr addr;
     struct hm_addr source;      /* source address of the connection */
     struct hm_addr answered_at; /* source of the last accepted connection; zero: not accepted */
-    int fd;                     /* -1: no test is running */
+    int fd;                     /* socket of the running connection test; -1: none */
     struct hm_watch *watch;
 };
 

@@ -15,8 +15,8 @@ struct hm_log {
     bool marks;         /* lines begin with their priority, for systemd's journal */
     struct hm_buf last; /* the line written last, without its time */
     enum hm_log_level last_level;
-    uint64_t last_ms;  /* when it was written */
-    uint64_t repeated; /* repetitions since then */
+    uint64_t last_ms;  /* when `last` was written */
+    uint64_t repeated; /* number of repetitions of `last` since then */
     uint64_t lost;     /* dropped lines that were not reported yet */
 };
 

@@ -10,13 +10,15 @@
 
 #include <sodium.h>
 
-#define KEPT_BYTES    4096u /* bytes of payloads that the peer may not have accepted */
-#define RETENTION_MS  1000u
-#define ID_ROUTES_MAX 4u /* addresses of one node id: after a move, behind NAT, of clones */
+/* Maximum size of the payloads retained in case the peer has not accepted them. */
+#define KEPT_BYTES   4096u
+#define RETENTION_MS 1000u
+/* Maximum addresses per node id, which has several after a move, behind NAT, or if cloned. */
+#define ID_ROUTES_MAX 4u
 
 enum route_state {
-    ROUTE_UNRESOLVED, /* `salt` is a challenge, and payloads wait for the answer to a hello */
-    ROUTE_DOUBTED,    /* the node may run another process by now, so no frame is brief */
+    ROUTE_UNRESOLVED, /* `salt` is a challenge; payloads wait until the peer answers a hello */
+    ROUTE_DOUBTED,    /* the peer may have restarted, so only full frames are sent */
     ROUTE_CONFIRMED,
 };
 
@@ -26,7 +28,8 @@ struct hm_peer_route {
     struct hm_id id;
     struct hm_addr addr;
     enum route_state state;
-    uint64_t salt; /* the value that frames name; with `id` it identifies the session */
+    /* The peer's salt, which frames refer to; with `id`, it identifies the session. */
+    uint64_t salt;
     hm_ms used_at;
     hm_ms kept_since;   /* time of the first payload in `kept` */
     struct hm_buf kept; /* payloads sent since the peer's last frame: size u32, payload */
@@ -227,7 +230,7 @@ void hm_routes_handle_answer(struct hm_transport *transport, const struct hm_add
         hm_peer_seal_full(&transport->peers, transport->cluster, answer->session, payload,
                           &transport->frames);
         hm_datagrams_queue(transport, &route->addr);
-        route->state = ROUTE_CONFIRMED; /* the peer gets the session from this frame */
+        route->state = ROUTE_CONFIRMED; /* the peer establishes the session from this frame */
     }
     hm_buf_fini(&route->kept);
 }

@@ -151,7 +151,8 @@ bool hm_port_lookup_scan(const struct hm_addr *addrs, size_t count, bool *out)
 
 bool hm_port_lookup_is_inside(int pid, uint16_t port)
 {
-    struct hm_addr addr = {.family = 4, .ip = {192, 0, 2, 1}, .port = port}; /* never local */
+    /* An address reserved for documentation, which is never local. */
+    struct hm_addr addr = {.family = 4, .ip = {192, 0, 2, 1}, .port = port};
     bool is_open;
     char directory[32];
     snprintf(directory, sizeof directory, "/proc/%d/net", pid);
@@ -193,9 +194,9 @@ void hm_port_lookup_program(int pid, char name[HM_PROGRAM_NAME_BYTES])
 {
     HM_LOCAL(hm_buf, text);
     bool known = hm_text_read_proc(pid, "comm", &text) && text.size;
-    text.size -= known; /* its newline */
+    text.size -= known; /* removes the trailing newline */
     snprintf(name, HM_PROGRAM_NAME_BYTES, "%s", known ? hm_buf_text(&text) : "a process");
-    hm_utf8_make_plain(name, strlen(name)); /* any user can choose the name */
+    hm_utf8_make_plain(name, strlen(name)); /* sanitize the name, which any user can choose */
 }
 
 bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *out)

@@ -11,7 +11,7 @@ struct hm_port_lookup_entry {
     struct hm_addr addr; /* an IPv4-mapped address is given as IPv4 */
     uint64_t inode;
     bool listens; /* accepts connections or datagrams from anybody */
-    bool tcp;     /* of hm_port_lookup_find */
+    bool tcp;     /* a TCP socket; set by hm_port_lookup_find */
 };
 
 #define HM_HELD_PORTS_MAX 256

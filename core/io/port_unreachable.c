@@ -21,7 +21,7 @@
 struct hm_refusal_check {
     struct hm_transport *transport;
     struct hm_addr addr;
-    int fd; /* -1: waits for the next attempt */
+    int fd; /* socket of the current attempt; -1: waiting for the next attempt */
     struct hm_watch *watch;
     hm_ms due; /* time of the next attempt, or timeout of this one */
     uint32_t tries;

@@ -88,6 +88,6 @@ enum hm_status hm_process_become(const char *name, uid_t uid, gid_t gid, struct 
         hm_buf_printf(error, "cannot switch to user %s: %s", name, strerror(why));
         return HM_DENIED;
     }
-    hm_process_hide_memory(); /* again: the change of user has reset this */
+    hm_process_hide_memory(); /* changing the user has reset this protection */
     return HM_OK;
 }

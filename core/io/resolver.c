@@ -25,7 +25,7 @@ struct hm_resolver {
     struct lookup *lookups;
     size_t count;
     size_t pending;
-    bool freed; /* free when the pending lookups have ended */
+    bool freed; /* the resolver is freed when the pending lookups have ended */
     struct hm_addr addrs[HM_RESOLVER_ADDRS_MAX];
     uint8_t entries[HM_RESOLVER_ADDRS_MAX]; /* for each address, the index of its name */
     size_t addr_count;

@@ -16,7 +16,7 @@ uint8_t hm_socket_family(int fd);
 /* Two sockets on one address and port; non-blocking, closed on exec. */
 struct hm_sockets {
     int udp;
-    int tcp; /* listening */
+    int tcp; /* the listening TCP socket */
     struct hm_addr addr;
 };
 

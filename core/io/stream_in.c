@@ -13,10 +13,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROOF_BYTES     (HM_STREAM_CLUSTER_BYTES + HM_HELLO_BYTES + HM_STREAM_FRAME_EXTRA)
-#define READ_BYTES      (64u << 10)
-#define FIRST_BYTES     (8u << 10) /* first read in a loop iteration; each further read doubles */
-#define TURN_US         5000u      /* time budget per sender and loop iteration */
+#define PROOF_BYTES (HM_STREAM_CLUSTER_BYTES + HM_HELLO_BYTES + HM_STREAM_FRAME_EXTRA)
+#define READ_BYTES  (64u << 10)
+/* Size of the first read in a loop iteration; each further read doubles it. */
+#define FIRST_BYTES     (8u << 10)
+#define TURN_US         5000u /* time budget per sender and loop iteration */
 #define ACCEPTS_A_TURN  64
 #define KEEP_BYTES      (256u << 10)
 #define ACCEPT_PAUSE_MS 100
@@ -45,8 +46,9 @@ struct hm_in_link {
         *handshake;        /* handshake of a signed stream, until its first frame; else NULL */
     struct hm_id peer;     /* the node that signed the first frame */
     struct hm_id peer_key; /* the ID of that node's key; zero: unsigned */
-    struct hm_buf got;     /* not yet processed; at most UNPROVED_BYTES before the proof */
-    size_t counted;        /* its part of `in_bytes` of the transport */
+    /* Received bytes not yet processed; at most UNPROVED_BYTES before the proof frame. */
+    struct hm_buf got;
+    size_t counted; /* this link's share of hm_transport.in_bytes */
     hm_ms began;
     hm_ms used;          /* when bytes last arrived */
     hm_ms frame_began;   /* when the unfinished frame began; 0: there is none */

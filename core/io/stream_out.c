@@ -13,14 +13,15 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#define WIRE_BYTES_AHEAD (256u << 10) /* sealed frames that may wait to be written */
-#define QUEUES_BYTES_MAX (256u << 20) /* queued bytes of all links together */
+/* Maximum size of the sealed frames that wait to be written. */
+#define WIRE_BYTES_AHEAD (256u << 10)
+#define QUEUES_BYTES_MAX (256u << 20) /* maximum queued bytes of all links together */
 #define RECOUNT_BYTES    (8u << 20)
 #define RESTART_TRIES    20u          /* attempts before the backoff doubles */
 #define KEEP_BYTES       (256u << 10) /* buffers larger than this are freed when empty */
 #define FORGET_MS        10000        /* how long the backoff of an unused link is remembered */
 #define BRIEF_MS         1000         /* a stream that lasted less than this counts as a failure */
-#define CONNECT_MS       200          /* a connection usually takes less */
+#define CONNECT_MS       200          /* a connection attempt that takes longer counts as stalled */
 #define RENEW_MS         10000        /* minimum interval between forced reconnections */
 /* Limit for a stream's unsent bytes in the kernel (TCP_NOTSENT_LOWAT), so that completed writes
  * reflect the actual progress on a slow link. */
@@ -39,10 +40,10 @@ struct hm_out_link {
     struct hm_transport *transport;
     struct hm_addr addr;
     enum out_stage stage;
-    bool dirty;            /* counted in out_dirty */
+    bool dirty;            /* the link is counted in hm_transport.out_dirty */
     bool held;             /* stays connected without anything to send */
     hm_ms hold_at;         /* connects at this time if there is nothing to send */
-    enum hm_status failed; /* reported in the next flush; until then nothing is queued */
+    enum hm_status failed; /* error to report in the next flush; until then nothing is queued */
     int fd;
     struct hm_watch *watch;
     struct hm_stream_seal seal;
@@ -52,14 +53,14 @@ struct hm_out_link {
     struct hm_id peer;   /* the node at the other end, which has proved its identity */
     struct hm_id key;    /* the ID of the peer's signing key; zero: unsigned */
     struct hm_buf queue; /* not yet sealed: size u32, receiver's id, cluster u64, payload */
-    size_t queue_at;     /* bytes before this are sealed */
-    struct hm_buf wire;  /* sealed frames */
-    size_t wire_at;      /* bytes before this are written */
+    size_t queue_at;     /* offset in `queue` of the first byte not yet sealed */
+    struct hm_buf wire;  /* sealed frames that wait to be written */
+    size_t wire_at;      /* offset in `wire` of the first byte not yet written */
     hm_ms began;         /* when `stage` was entered */
     hm_ms used;          /* when something was sent last */
     hm_ms renewed_at;    /* time of the last forced reconnection; 0: never */
     hm_ms retry_at;      /* no attempt before this time */
-    hm_ms backoff;       /* 0: the last attempt succeeded */
+    hm_ms backoff;       /* current retry delay; 0: the last attempt succeeded */
     hm_ms away_since;    /* time of the first failure since the last success */
 };
 

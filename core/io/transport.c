@@ -12,8 +12,9 @@
 #include <sys/resource.h>
 
 #define PAYLOAD_BYTES_MAX (HM_STREAM_PAYLOAD_BYTES_MAX - HM_STREAM_CLUSTER_BYTES)
-#define TURN_SIGNATURES   100u   /* per loop iteration; about 10 ms, including X25519 */
-#define RESTORED_MS       10000u /* a clock jump this large suggests a restored VM snapshot */
+/* Signature operations per loop iteration; about 10 ms, including X25519. */
+#define TURN_SIGNATURES 100u
+#define RESTORED_MS     10000u /* a clock jump this large suggests a restored VM snapshot */
 
 _Static_assert(PAYLOAD_BYTES_MAX >= HM_WIRE_MESSAGE_BYTES_MAX + 36, "room for an envelope");
 _Static_assert(HM_KNOWN_AGREEMENTS_MAX + HM_UNKNOWN_AGREEMENTS_MAX < TURN_SIGNATURES,

@@ -76,27 +76,30 @@ struct hm_receiver {
 /* Limits; 0 selects the default. Authenticated streams use at most half of the process's
  * descriptor limit, and unauthenticated streams an eighth. */
 struct hm_transport_limits {
-    size_t queue_bytes_max; /* queued for one peer: 32 MiB */
-    size_t accepted_max;    /* authenticated incoming streams: 4,096; the idlest is evicted */
-    size_t in_bytes_max;    /* all incomplete frames: 256 MiB; the slowest stream is evicted */
-    size_t unproved_max;    /* unauthenticated incoming streams: 1,024 */
-    size_t unproved_per_host_max; /* unauthenticated streams per IP address: 64 */
-    size_t senders_max;           /* datagram sessions of known keys: 16,384 */
-    hm_ms handshake_ms;           /* timeout to connect, and to prove the key: 5 s */
-    hm_ms idle_ms;                /* time until an unused stream is closed: 60 s */
-    hm_ms hold_after_ms;          /* delay before a held stream connects: 1 s */
-    hm_ms backoff_min_ms;         /* 50 ms; doubles with each failure after the twentieth */
-    hm_ms backoff_max_ms;         /* 1 s */
+    size_t queue_bytes_max; /* bytes queued for one peer; default 32 MiB */
+    /* Authenticated incoming streams; default 4,096; the idlest stream is evicted. */
+    size_t accepted_max;
+    /* Total size of incomplete frames; default 256 MiB; the slowest stream is evicted. */
+    size_t in_bytes_max;
+    size_t unproved_max;          /* unauthenticated incoming streams; default 1,024 */
+    size_t unproved_per_host_max; /* unauthenticated streams per IP address; default 64 */
+    size_t senders_max;           /* datagram sessions of known keys; default 16,384 */
+    hm_ms handshake_ms;           /* timeout to connect, and to authenticate; default 5 s */
+    hm_ms idle_ms;                /* time until an unused stream is closed; default 60 s */
+    hm_ms hold_after_ms;          /* delay before a held stream connects; default 1 s */
+    /* First retry delay; default 50 ms; doubles with each failure after the twentieth. */
+    hm_ms backoff_min_ms;
+    hm_ms backoff_max_ms; /* maximum retry delay; default 1 s */
 };
 
 /* Counts since the start. */
 struct hm_transport_counters {
     uint64_t frames_in;
     uint64_t frames_out;
-    uint64_t bytes_in; /* with headers and tags */
+    uint64_t bytes_in; /* bytes received, including headers and tags */
     uint64_t bytes_out;
-    uint64_t unsealed; /* frames and streams that could not be opened */
-    uint64_t unknown;  /* brief datagrams that no session opened */
+    uint64_t unsealed; /* frames and streams that could not be decrypted */
+    uint64_t unknown;  /* brief datagrams that matched no session */
     uint64_t replayed; /* datagrams that were seen before */
     uint64_t astray; /* hellos, and payloads dropped for a wrong or unauthorized peer or process */
     uint64_t malformed;   /* invalid frames, and streams that violated the protocol */

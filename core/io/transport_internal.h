@@ -36,7 +36,7 @@ struct hm_peer_routes {
 
 /* A datagram that was sent, to verify that an ICMP refusal quotes it. */
 struct hm_sent_frame {
-    uint64_t print; /* hash of the receiver's address and the first bytes */
+    uint64_t print; /* hash of the receiver's address and the frame's first bytes */
     hm_ms at;
 };
 
@@ -63,16 +63,20 @@ struct hm_enrollment {
     size_t count;
     uint64_t last_number;
     struct hm_enroll_credits expected;
-    struct hm_enroll_credits others[HM_ENROLL_SOURCES]; /* by a hash of the source */
-    uint64_t seed;                                      /* seed of that hash; random */
+    /* Rate limits, indexed by a hash of the source network. */
+    struct hm_enroll_credits others[HM_ENROLL_SOURCES];
+    uint64_t seed; /* random seed of the hash for `others` */
 };
 
 /* The time that incoming streams have taken in one turn of the loop (stream_in.c). */
 struct hm_in_turn {
-    uint64_t number;      /* begins at random, and is the seed of the hash of senders */
-    uint16_t took_us[64]; /* indexed by that hash, so two senders collide for one turn only */
-    uint64_t favoured;    /* number of the link that is read in any case; 0: none */
-    uint64_t waiting;     /* the deferred link that has waited longest; it is favoured next */
+    /* Number of the loop iteration, with a random start; seeds the hash of senders. */
+    uint64_t number;
+    /* Time used by each sender, indexed by the sender's hash; a collision lasts for one
+     * iteration only. */
+    uint16_t took_us[64];
+    uint64_t favoured; /* number of the link that is read regardless of its time budget; 0: none */
+    uint64_t waiting;  /* the deferred link that has waited longest; it is favoured next */
     hm_ms waiting_since;
 };
 
@@ -86,15 +90,15 @@ struct hm_transport {
     uv_prepare_t *prepare;
     struct hm_timer *timer;
     struct hm_transport_events events;
-    struct hm_transport_limits limits; /* defaults filled in */
+    struct hm_transport_limits limits; /* the limits, with the defaults filled in */
     struct hm_transport_counters counters;
     struct hm_key key;
-    struct hm_key federation; /* for other clusters; zero: there is none */
+    struct hm_key federation; /* key for traffic with other clusters; zero: none */
     struct hm_id self;        /* node id */
     const struct hm_node_key
         *own;            /* NULL: streams are not signed, and datagrams are shared frames */
     struct hm_id signer; /* see hm_transport_signer */
-    unsigned signatures; /* made or checked in this turn of the loop */
+    unsigned signatures; /* signatures made or verified in this loop iteration */
     struct hm_cluster_request *asks;
     uint64_t cluster;
     struct hm_sockets sockets;
@@ -107,7 +111,7 @@ struct hm_transport {
     struct hm_peer_routes routes;
     struct hm_enrollment enrollment;
     struct hm_watch *udp;
-    struct hm_buf plain; /* the payload that was opened last */
+    struct hm_buf plain; /* the payload that was decrypted last */
     struct hm_buf frames;
     struct hm_datagram datagrams[HM_DATAGRAM_BATCH]; /* to be sent in the next flush */
     size_t datagram_count;
@@ -119,7 +123,7 @@ struct hm_transport {
 
     struct hm_out_link **out; /* outgoing streams, indexed by `out_by_addr` */
     size_t out_count;
-    size_t out_dirty; /* links with something to do in the next flush */
+    size_t out_dirty; /* number of links with work for the next flush */
     struct hm_index out_by_addr;
 
     struct hm_watch *tcp;

@@ -5,7 +5,7 @@
 #include "core/base/ids.h"
 
 struct lite_socket {
-    int fd;              /* -1: none */
+    int fd;              /* the socket; -1: none */
     struct hm_addr peer; /* the connected peer */
     int watch_fd; /* netlink socket that reports changed addresses of the machine; -1: none */
 };

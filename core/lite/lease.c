@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TRY_MS          400u /* an answer takes one round trip */
+#define TRY_MS          400u /* interval between keepalives while no reply arrives */
 #define TRIES           3u
 #define SILENT_MS       5000u   /* initial backoff for an unresponsive member */
 #define SILENT_MOST_MS  600000u /* the backoff doubles up to this limit */
@@ -15,7 +15,7 @@
 #define REFUSED_MOST_MS 60000u
 #define HOPS_MAX        4u
 #define WITHDRAW_MS     4000u
-#define ENVELOPE_BYTES  17u /* the sender's id and an empty address */
+#define ENVELOPE_BYTES  17u /* size of the envelope: the sender's id and an empty address */
 #define LEASE_INTERVALS 3u
 
 /* Returns the existing state for this address, or a new entry. */
@@ -108,7 +108,7 @@ static bool is_target(struct lite_lease *lease, const struct hm_addr *addr)
 static size_t target_count(const struct lite_lease *lease)
 {
     size_t count = lease->keeper_count + lease->join_count;
-    return count ? count : 1; /* a round without members still counts */
+    return count ? count : 1; /* a round counts as one attempt even if no member is known */
 }
 
 /* Returns the delay after a round in which every member failed. It doubles with every round. */
@@ -257,7 +257,7 @@ static enum lite_news handle_refusal(struct lite_lease *lease, hm_ms now,
     lease->next_at = now + lease->refused_wait_ms;
     lease->kept = false;
     if (kept->status == HM_BAD_ARGUMENT) {
-        lease->version.seq = 2; /* a forged reply may have raised it above the limit */
+        lease->version.seq = 2; /* a forged reply may have raised `seq` above the limit */
     }
     if (kept->status == HM_WRONG_CLUSTER && (!lease->answered_at || is_lost(lease, now))) {
         lease->cluster = 0; /* the old cluster is gone, for example after `control bootstrap` */
@@ -294,7 +294,7 @@ static enum lite_news handle_reply(struct lite_lease *lease, hm_ms now,
     bool answer = lease->waiting && kept->call == lease->call;
     bool gone = hm_version_is_end(&kept->version);
     if (kept->call != lease->call) {
-        return LITE_NOTHING; /* it belongs to an earlier call */
+        return LITE_NOTHING; /* the reply belongs to an earlier call */
     }
     /* The cluster has nothing left that this client can withdraw. */
     if (lease->withdrawing && (kept->status == HM_NAME_TAKEN ||

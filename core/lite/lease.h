@@ -35,14 +35,15 @@ struct lite_lease {
     struct hm_id id;
     struct hm_node_key key; /* signs keepalives if `id` is derived from it (hm_lite_id_of) */
     struct hm_name name;
-    struct hm_version version; /* its `seq` is even */
+    struct hm_version version; /* version of the config; `seq` is always even */
     struct hm_bytes config;    /* message host_config, at most LITE_CONFIG_BYTES_MAX; borrowed */
     uint32_t interval_ms;
-    uint64_t cluster;   /* 0: not registered with a cluster yet */
+    uint64_t cluster;   /* id of the cluster; 0: not registered yet */
     uint64_t challenge; /* challenge of the member that answered last */
     struct lite_target joins[LITE_TARGETS_MAX];
-    size_t join_count;                            /* 0: no member is known */
-    struct lite_target keepers[LITE_KEEPERS_MAX]; /* best first, from the latest reply */
+    size_t join_count; /* number of join addresses; 0: no member is known */
+    /* Candidate keepers from the latest reply, best first. */
+    struct lite_target keepers[LITE_KEEPERS_MAX];
     size_t keeper_count;
     struct hm_addr current; /* the member that was contacted last */
     bool kept;              /* `current` holds the lease */

@@ -71,7 +71,9 @@ size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr
         int failed = getaddrinfo(target->host, NULL, &hints, &found);
         target->why = failed ? gai_strerror(failed) : NULL;
         for (const struct addrinfo *at = failed ? NULL : found; at; at = at->ai_next) {
-            struct hm_addr own; /* a member on this machine does not listen on loopback */
+            /* Replaces a loopback result, because a member on this machine does not listen on
+             * loopback. */
+            struct hm_addr own;
             if (read_resolved(at, target->port, &addr)) {
                 if (hm_route_means_self(target->host, &addr) &&
                     hm_route_default_source(addr.family, &own)) {

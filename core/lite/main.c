@@ -52,7 +52,8 @@ static enum hm_status generate_secret(const char *path, struct hm_key *out, stru
     for (const char *slash = path; *slash && (slash = strchr(slash + 1, '/'));) {
         HM_LOCAL(hm_buf, directory);
         hm_buf_append(&directory, path, (size_t)(slash - path));
-        (void)mkdir(hm_buf_text(&directory), 0700); /* creating the file reports a failure */
+        /* A failure is reported when the file is created. */
+        (void)mkdir(hm_buf_text(&directory), 0700);
     }
     return hm_key_file_generate(path, out, error);
 }
@@ -250,7 +251,7 @@ static int keep_lease(struct lite *lite)
     sigaddset(&blocked, SIGINT);
     sigprocmask(SIG_BLOCK, &blocked, &before); /* so that no signal arrives between the check and
                                                   the wait */
-    sigdelset(&before, SIGTERM);               /* they may be inherited as blocked */
+    sigdelset(&before, SIGTERM); /* the signals may have been blocked by the parent process */
     sigdelset(&before, SIGINT);
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGINT, &action, NULL);

@@ -22,7 +22,8 @@ void lite_print(enum hm_priority priority, const char *format, ...)
     HM_FORMAT(text, format);
     hm_buf_append_text(&line, "hivemind-lite: ");
     hm_hide_secrets(&line, text);
-    hm_utf8_make_plain(line.data, line.size); /* reasons come from other machines */
+    /* Sanitize the line, because reasons come from other machines. */
+    hm_utf8_make_plain(line.data, line.size);
     hm_put_u8(&line, '\n');
     hm_journald_log(priority, hm_buf_view(&line));
 }

@@ -35,9 +35,10 @@ struct hm_call {
 struct hm_calls {
     /* Size of the owner's struct, whose first member is the hm_call. 0 for a plain hm_call. */
     size_t call_bytes;
-    uint64_t last_id; /* may be raised to avoid the ids of an earlier run */
+    /* Id of the last call; the owner may raise it to avoid the ids of an earlier run. */
+    uint64_t last_id;
 
-    struct hm_call **items; /* first .. first + count, by ascending id */
+    struct hm_call **items; /* the calls, by ascending id, at indexes first .. first + count - 1 */
     size_t first;
     size_t count;
     hm_ms due;     /* no call is due earlier; invalid if there are no calls */

@@ -15,7 +15,7 @@
 /* The session and seq of a request, which are the same for all attempts. */
 struct hm_request_id {
     struct hm_id session;
-    uint64_t seq;   /* starts at 1; 0: not assigned */
+    uint64_t seq;   /* sequence number in the session, from 1; 0: not assigned */
     uint32_t place; /* 1-based slot of the session; 0: not from this table */
 };
 
@@ -23,7 +23,7 @@ struct hm_client_session {
     struct hm_name log;
     struct hm_id id;
     uint64_t next_seq;
-    uint64_t open; /* bit i: request next_seq - 1 - i is open */
+    uint64_t open; /* bit i is set while request next_seq - 1 - i is outstanding */
     hm_ms made_at;
     uint64_t log_ms; /* log time as reported at `reported_at` */
     hm_ms reported_at;
@@ -31,7 +31,7 @@ struct hm_client_session {
 
 /* The sessions of one client. A zeroed struct is valid and empty. */
 struct hm_client_sessions {
-    uint32_t window; /* maximum spread of the open seqs; 0: HM_SESSION_WINDOW */
+    uint32_t window; /* maximum range of outstanding sequence numbers; 0: HM_SESSION_WINDOW */
     struct hm_client_session *items;
     size_t count;
 };

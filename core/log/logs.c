@@ -9,9 +9,9 @@
 
 /* A write that is not durable yet. The journal numbers the writes of all logs in one sequence. */
 struct write {
-    uint64_t number; /* number in the journal */
+    uint64_t number; /* the write's number in the journal */
     uint32_t log;
-    uint64_t log_number; /* number in the log's Raft engine */
+    uint64_t log_number; /* the write's number in the log's Raft engine */
 };
 
 struct open_log {
@@ -22,12 +22,12 @@ struct open_log {
 struct hm_logs {
     struct hm_logs_config config;
     struct hm_random random;
-    struct hm_journal *journal; /* NULL: not durable */
-    struct open_log *items;     /* by ascending id */
+    struct hm_journal *journal; /* NULL: the logs are not persisted */
+    struct open_log *items;     /* the open logs, by ascending id */
     size_t count;
     struct hm_idle_log *idle;
     size_t idle_count;
-    uint64_t wall_offset; /* wall clock - now, modulo 2^64 */
+    uint64_t wall_offset; /* wall clock minus monotonic clock, modulo 2^64 */
     bool wall_known;
     size_t turn;          /* the log whose effects come next */
     uint64_t number;      /* number of the last write */

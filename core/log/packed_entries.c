@@ -25,7 +25,7 @@ struct hm_packed_block {
     struct hm_id session; /* session and time of the entry before the oldest */
     uint64_t time_ms;
     struct hm_bytes bytes;         /* owned; the newest block uses `open` instead */
-    uint32_t marks[BLOCK_ENTRIES]; /* one per entry, including dropped entries */
+    uint32_t marks[BLOCK_ENTRIES]; /* hm_packed_mark of each entry, including dropped entries */
 };
 
 /* The seed is a function address, which clients do not know, so they cannot choose sessions with

@@ -11,9 +11,9 @@ struct hm_packed {
     struct hm_packed_block *blocks; /* oldest first, at first .. first + count; none is empty */
     size_t first;
     size_t count;
-    size_t items;         /* in all blocks */
+    size_t items;         /* number of entries in all blocks */
     struct hm_buf open;   /* bytes of the newest block, to which entries are added */
-    uint32_t open_count;  /* entries added to it, dropped ones included */
+    uint32_t open_count;  /* number of entries added to `open`, including dropped entries */
     struct hm_id session; /* session and time of the newest entry */
     uint64_t time_ms;
 };

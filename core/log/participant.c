@@ -40,7 +40,7 @@ struct light {
 /* A snapshot in progress, which captures the state at its start. */
 struct writing {
     uint64_t index;        /* index of the replica's last entry */
-    uint64_t applied;      /* Raft index */
+    uint64_t applied;      /* Raft index of the last applied entry */
     struct hm_buf raft;    /* see hm_raft_begin_snapshot */
     struct hm_buf replica; /* see hm_replica_describe */
     struct hm_buf state; /* The machine state serialized so far, and finally the whole snapshot. */
@@ -58,14 +58,14 @@ struct hm_participant {
     struct hm_participant_config config;
     struct hm_raft *raft;
     struct hm_replica replica;
-    uint64_t applied;     /* Raft index */
+    uint64_t applied;     /* Raft index of the last applied entry */
     uint64_t reported_ms; /* log time that was last put into an entry */
     hm_ms reported_at;
     bool broken;
-    hm_ms hand_over_at;      /* next leadership transfer while broken */
-    uint32_t forget_every;   /* entries */
+    hm_ms hand_over_at;      /* when to transfer the leadership next, while the replica is broken */
+    uint32_t forget_every;   /* interval, in applied entries, at which old entries are dropped */
     uint64_t snapshot_bytes; /* size of the last snapshot taken here */
-    uint64_t applied_bytes;  /* bytes applied since then */
+    uint64_t applied_bytes;  /* bytes applied since the last snapshot */
     uint64_t work;           /* replay cost since compaction: sessions moved, entries searched */
     enum purpose purpose;    /* purpose of the snapshot in progress, or FOR_NOTHING */
     struct writing writing;
@@ -73,7 +73,7 @@ struct hm_participant {
     struct light *lights; /* oldest first */
     size_t light_count;
 
-    struct pending *pending; /* by ascending index, starting at pending_first */
+    struct pending *pending; /* pending requests by ascending index, starting at pending_first */
     size_t pending_first;
     size_t pending_count;
     uint32_t passed;        /* requests that have left the queue, modulo SLOT_MASK + 1 */

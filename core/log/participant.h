@@ -19,7 +19,7 @@ struct hm_participant_config {
 };
 
 enum hm_log_effect_kind {
-    HM_LOG_SEND,    /* `message` to `peer` */
+    HM_LOG_SEND,    /* send `message` to `peer` */
     HM_LOG_PERSIST, /* make `message` durable, then report `number` (see raft.h) */
     /* The entry `message` at Raft index `number` was applied. `outcome` is the result of a
      * request, or NULL for other entries. */
@@ -71,7 +71,7 @@ uint64_t hm_participant_time(struct hm_participant *participant, hm_ms now);
 /* A request to append to the log. */
 struct hm_submission {
     struct hm_id session;
-    uint64_t seq; /* 0: not deduplicated */
+    uint64_t seq; /* sequence number in the session; 0: not deduplicated */
     struct hm_bytes request;
     uint64_t token; /* returned in HM_LOG_ANSWER; 0: no response wanted */
 };

@@ -6,14 +6,16 @@
 #include "core/log/state_machine.h"
 
 /* The limits ensure that a snapshot fits in one message. */
-#define HM_KEEP_ENTRIES     65536u /* default */
+#define HM_KEEP_ENTRIES     65536u /* default number of retained entries */
 #define HM_KEEP_ENTRIES_MAX 131072u
 #define HM_KEEP_BYTES_MAX   (8u << 20)
 
 /* Retention limits of a log. Zero retains nothing. */
 struct hm_keep {
-    uint32_t entries; /* <= HM_KEEP_ENTRIES_MAX */
-    uint32_t bytes;   /* <= HM_KEEP_BYTES_MAX; the newest entry is always retained */
+    uint32_t entries; /* maximum number of retained entries; <= HM_KEEP_ENTRIES_MAX */
+    /* Maximum size of the retained entries; <= HM_KEEP_BYTES_MAX. The newest entry is always
+     * retained. */
+    uint32_t bytes;
 };
 
 /* A retained entry that is still in the Raft log. */
@@ -21,7 +23,7 @@ struct hm_retained_in_raft {
     uint64_t raft_index;
     uint64_t time_ms;
     uint32_t bytes; /* size of the entry's data */
-    uint32_t mark;  /* hm_packed_mark */
+    uint32_t mark;  /* hm_packed_mark of the entry's session and seq */
 };
 
 /* Gets the encoded log_request at a Raft index. Returns false if the entry was compacted. */
@@ -31,11 +33,13 @@ typedef bool hm_retained_body(void *context, uint64_t raft_index, struct hm_byte
  * struct is valid and retains nothing. */
 struct hm_retained_entries {
     struct hm_keep keep;
-    hm_retained_body *body; /* NULL: all are packed */
-    void *context;          /* passed to `body` */
-    uint64_t last;          /* index of the newest entry */
+    /* Reads an entry's body from the Raft log; NULL: all entries are packed. */
+    hm_retained_body *body;
+    void *context; /* passed to `body` */
+    uint64_t last; /* index of the newest entry */
     struct hm_packed packed;
-    struct hm_retained_in_raft *places; /* at location_first .. location_first + place_count */
+    /* Entries held in the Raft log: `place_count` items from index `location_first`. */
+    struct hm_retained_in_raft *places;
     size_t location_first;
     size_t place_count;
     uint64_t bytes;

@@ -3,8 +3,8 @@
 
 #include "core/log/state_machine.h"
 
-#define HM_SESSIONS_MAX   131072u /* as many as a log_state can list */
-#define HM_SESSION_WINDOW 64u     /* seqs of a session that are remembered */
+#define HM_SESSIONS_MAX   131072u /* the most sessions that a log_state message can list */
+#define HM_SESSION_WINDOW 64u     /* number of sequence numbers remembered per session */
 
 /* The text of a log_clock, which requests the log time. No state machine uses this text as a
  * query. */

@@ -9,7 +9,8 @@
 
 #define HEAD_BYTES 2048 /* enough for all headers of a response */
 #define JSON       "Content-Type: application/json"
-#define LOOP       "CDN-Loop: hivemind" /* the header that the nginx module sets */
+/* The header with which the nginx module detects proxy loops. */
+#define LOOP "CDN-Loop: hivemind"
 
 bool hm_http_probe_read_reply(struct hm_bytes reply, struct hm_http_reply *out)
 {

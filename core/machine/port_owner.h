@@ -11,9 +11,9 @@
 struct hm_port_owner {
     struct hm_addr addr; /* 0.0.0.0 and :: mean all addresses */
     bool tcp;
-    int pid;                             /* 0: unknown, because this user may not see it */
-    char program[HM_PROGRAM_NAME_BYTES]; /* "dnsmasq"; empty if the pid is unknown */
-    char unit[HM_UNIT_BYTES];            /* "dnsmasq.service"; empty: none, or unknown */
+    int pid; /* the owning process; 0: unknown, because this user may not see it */
+    char program[HM_PROGRAM_NAME_BYTES]; /* for example "dnsmasq"; empty if the pid is unknown */
+    char unit[HM_UNIT_BYTES]; /* for example "dnsmasq.service"; empty: none, or unknown */
 };
 
 /* Lists the sockets that listen on this port, UDP before TCP, IPv4 before IPv6; at most `max`.

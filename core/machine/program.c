@@ -81,7 +81,7 @@ static char **make_environment(void)
     static char english[] = "LC_ALL=C";
     size_t count = 0;
     size_t kept = 0;
-    while (environ && environ[count]) { /* clearenv() leaves none */
+    while (environ && environ[count]) { /* `environ` is NULL after clearenv() */
         count++;
     }
     char **own = hm_alloc(count + 2, sizeof *own);

@@ -11,7 +11,7 @@
 
 bool hm_systemd_runs(void)
 {
-    return access("/run/systemd/system", F_OK) == 0; /* sd_booted(3) */
+    return access("/run/systemd/system", F_OK) == 0; /* the same test as sd_booted(3) */
 }
 
 void hm_unit_parse(struct hm_bytes shown, struct hm_unit *out)

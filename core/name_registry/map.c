@@ -10,7 +10,7 @@
 #define BLOCK_NAMES 256u
 
 struct names_block {
-    uint16_t count; /* > 0 while it is in a map */
+    uint16_t count; /* number of entries; > 0 while the block is in a map */
     uint8_t users;  /* reference count: the map, its frozen view, or both */
     struct names_entry *names[BLOCK_NAMES];
 };

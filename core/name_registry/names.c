@@ -156,7 +156,7 @@ static void handle_duplicate(void *context, const struct hm_log_entry *entry,
 struct page {
     struct hm_arena *arena;
     const struct hm_names_list *list;
-    struct hm_names_item *items; /* holds `most` items */
+    struct hm_names_item *items; /* has capacity for `most` items */
     uint32_t most;
     uint32_t count;
     size_t bytes;
@@ -239,7 +239,8 @@ struct names_writing {
     size_t last_size;
 };
 
-#define PIECE_BYTES     (16u << 10) /* about 100 us of work */
+/* Size of one piece of an incremental snapshot; about 100 us of work. */
+#define PIECE_BYTES     (16u << 10)
 #define ENTRY_BYTES_MAX (3 + 2 * NAMES_TEXT_BYTES_MAX + 3 * HM_VARINT_BYTES_MAX)
 
 static struct names_writing begin_writing(struct names *names, struct hm_buf *out, bool in_pieces)
@@ -325,7 +326,7 @@ static bool snapshot_more(void *context, struct hm_buf *out)
 struct reading {
     struct hm_reader in;
     struct names_map map;
-    struct hm_bytes *owners; /* owner of number i + 1 */
+    struct hm_bytes *owners; /* owners[i] is the owner with number i + 1 */
     size_t owner_count;
     uint8_t name[NAMES_TEXT_BYTES_MAX];
     size_t name_size;
@@ -376,7 +377,8 @@ static bool get_entry(struct reading *reading)
         return false;
     }
     const struct names_entry *entry = names_map_add(&reading->map, name, owner, index, time_ms);
-    return number || entry->owner->names == 1; /* each text is written once */
+    /* A snapshot contains the text of each owner only once. */
+    return number || entry->owner->names == 1;
 }
 
 static enum hm_status install_snapshot(void *context, struct hm_bytes state)

@@ -11,7 +11,7 @@
 
 /* A zeroed struct is a valid empty registry. */
 struct names {
-    size_t bytes_max; /* 0: NAMES_BYTES_MAX; the same on every participant */
+    size_t bytes_max; /* size limit; 0: NAMES_BYTES_MAX; must be the same on every participant */
     struct names_map map;
     struct hm_arena arena;         /* memory for the current request */
     struct hm_buf answer;          /* data of the last outcome */

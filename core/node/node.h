@@ -73,12 +73,12 @@ struct hm_node_config {
     size_t join_missing;
     /* May bootstrap a cluster if a majority of the control nodes is reachable. */
     bool bootstrap;
-    bool serve_joins;     /* answers join requests */
+    bool serve_joins;     /* the node answers join requests */
     bool durable;         /* has a data directory; otherwise the journal is in memory */
     bool renamed;         /* accept a data directory with another name, and join as a new node */
     uint32_t rings;       /* number of monitoring rings; 0 means the default, 8 */
     uint32_t push_fanout; /* consumers of each role that a host pushes to; 0 means the default, 2 */
-    uint32_t voters_target; /* odd; 0 means the default, 3 */
+    uint32_t voters_target; /* target number of voters, an odd number; 0 means the default, 3 */
     /* How long the node may be offline after a stop before it is removed; 0 means the default,
      * 30 s. */
     hm_ms restart_grace_ms;
@@ -108,8 +108,9 @@ struct hm_node_config {
      * setting is absent. */
     const struct hm_root_key *root_key;
     const struct hm_module *const *modules; /* roles and middlewares, in the order of the chain */
-    const struct hm_conf_node *const *sections; /* one for each module; NULL: none given */
-    const struct hm_conf_node *root;            /* the whole configuration; may be NULL */
+    /* The configuration section of each module; NULL: none given. */
+    const struct hm_conf_node *const *sections;
+    const struct hm_conf_node *root; /* the whole configuration; may be NULL */
     size_t module_count;
     /* The control sides of the installed modules, on a node with role control; otherwise NULL. Must
      * outlive the node. */

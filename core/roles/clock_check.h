@@ -6,8 +6,8 @@
 #include <hivemind/module.h>
 
 enum hm_clock_state {
-    HM_CLOCK_UNKNOWN,   /* the others have not answered yet */
-    HM_CLOCK_DIFFERS,   /* differs from most other clocks */
+    HM_CLOCK_UNKNOWN,   /* the other nodes have not responded yet */
+    HM_CLOCK_DIFFERS,   /* this node's clock differs from most other clocks */
     HM_CLOCK_UNDECIDED, /* a tie, counting this node's clock */
     HM_CLOCK_AGREES,
 };

@@ -16,7 +16,8 @@
 #define AGAIN_MS   2000  /* interval between rounds of requests */
 #define SILENT_MS  30000 /* after this, an unresponsive node is assumed to lack the secret */
 #define WRITE_MS   5000
-#define SPREAD_MS  5000 /* longer than two rounds of requests */
+/* Time for all nodes to fetch a new secret; longer than two rounds of requests. */
+#define SPREAD_MS 5000
 
 _Static_assert(BYTES == crypto_box_SECRETKEYBYTES && BYTES == crypto_box_PUBLICKEYBYTES,
                "one size");

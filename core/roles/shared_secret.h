@@ -15,7 +15,8 @@
 #include <hivemind/module.h>
 
 #define HM_SHARED_SECRET_BYTES 32u
-#define HM_SHARED_SECRETS_MAX  64u /* including old secrets; the oldest is evicted */
+/* Maximum number of secrets, including old secrets; the oldest is evicted. */
+#define HM_SHARED_SECRETS_MAX 64u
 /* Key of the record with the fingerprint; the keys of other records contain a space. */
 #define HM_SHARED_SECRET_RECORD "secret"
 
@@ -25,7 +26,7 @@ struct hm_shared_secret;
 struct hm_shared_secret_kind {
     const char *role;
     const char *scope;    /* scope of the fingerprint and all encrypted records */
-    const char *exposure; /* "exposed/ROLE" */
+    const char *exposure; /* key of the record that marks the secret as exposed: "exposed/ROLE" */
     uint32_t number;      /* message number of the request for the secret */
     /* Computes a fingerprint that identifies the secret without revealing it. */
     void (*fingerprint)(const uint8_t secret[HM_SHARED_SECRET_BYTES],
@@ -52,7 +53,7 @@ struct hm_shared_secret {
     uint64_t write;   /* id of the pending fingerprint write; 0: none */
     uint64_t ask;     /* id of the pending request for the secret; 0: none */
     size_t cursor;    /* member cursor of the next node to query */
-    hm_ms missing_at; /* time since when no node has the secret; 0: not known to be missing */
+    hm_ms missing_at; /* since when no node has had the secret; 0: not known to be missing */
     uint8_t answer_key[HM_SHARED_SECRET_BYTES]; /* private key that decrypts the answer */
     uint8_t answer_lock[HM_SHARED_SECRET_BYTES];
     hm_ms look_at; /* when hm_shared_secret_look is due */

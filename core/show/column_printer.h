@@ -9,16 +9,17 @@
 struct hm_rows;
 
 struct hm_column {
-    const char *heading; /* in the table; NULL: not in the table */
-    const char *key;     /* in JSON; NULL: not in JSON; or HM_ITSELF */
+    const char *heading; /* column heading; NULL: the column is omitted from the table */
+    const char *key;     /* JSON key, or HM_ITSELF; NULL: the column is omitted from JSON */
     uint8_t type;        /* enum hm_field_type */
     uint16_t offset;
     uint16_t count_offset;       /* offset of a list's length */
     const struct hm_rows *items; /* description of a list's items */
-    const char *none;            /* shown in the table for null, "" and []; NULL: "none" for null */
+    const char *none; /* table text for null, "" and []; NULL: "none" is shown for null */
     /* Computes the value, if it is not simply the field. */
     json_t *(*value)(const void *row, const void *field);
-    const char *value_type; /* the JSON types of what `value` makes: "string", "integer|null" */
+    /* JSON types that `value` returns, such as "string" or "integer|null". */
+    const char *value_type;
     /* Formats the cell, if the table shows something other than the value. May leave it empty. */
     void (*cell)(const void *row, struct hm_buf *out);
 };

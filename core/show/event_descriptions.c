@@ -4,7 +4,7 @@
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 
-#define RECORDS_SHOWN 8u /* per event */
+#define RECORDS_SHOWN 8u /* maximum number of records shown per event */
 #define ID_DIGITS     8  /* enough to distinguish hosts; --format json has the complete id */
 
 static void put_host_name(const struct hm_event_hosts *hosts, struct hm_buf *out,

@@ -144,7 +144,8 @@ void hm_event_hosts_learn(struct hm_event_hosts *hosts, const struct hm_message 
     learn_name(hosts, body);
     struct hm_event_host *host = find_host(hosts, &id);
     if (host && (body->kind == HM_MSG_member_joined || body->kind == HM_MSG_lite_kept)) {
-        host->is_known = true; /* it is new, as far as is known */
+        /* The host is treated as new, so no earlier event has added services. */
+        host->is_known = true;
     }
     hosts->concerned_count = 0;
     switch ((int)body->kind) {

@@ -48,7 +48,7 @@ void hm_text_table_format(const struct hm_text_table *sheet, struct hm_buf *out)
         hm_buf_append_text(out, cell);
         if (column + 1 == sheet->columns) {
             while (out->size && out->data[out->size - 1] == ' ') {
-                out->size--; /* scripts match on line endings */
+                out->size--; /* no trailing spaces, because scripts match on line endings */
             }
             hm_buf_append_text(out, "\n");
         } else {

@@ -16,8 +16,8 @@
 
 #define CHALLENGE_MS 10000u /* lifetime of an enrollment challenge */
 
-#define ZONES_BYTES  400u /* most bytes of zone names in the answer */
-#define CONTROLS_MAX 8u   /* the limits of message enroll_answer */
+#define ZONES_BYTES  400u /* maximum size of the zone names in the reply */
+#define CONTROLS_MAX 8u   /* maximum number of control nodes in an enroll_answer message */
 #define ZONES_MAX    8u
 
 struct admission {
@@ -25,7 +25,7 @@ struct admission {
     struct hm_name name;
     struct hm_permitted_key key;
     struct hm_addr addr;
-    struct hm_role_set wanted; /* empty: all default roles except control */
+    struct hm_role_set wanted; /* the requested roles; empty: all default roles except control */
     bool may_control;          /* accepts role control if there are too few control nodes */
     uint64_t time_ms;
     /* The plan. */
@@ -35,7 +35,8 @@ struct admission {
     struct hm_role_set roles;    /* the roles that are granted */
     struct hm_authorization own; /* the key's current authorization; all zero: none */
     struct hm_authorization replaced; /* the name's current holder, if that is another key */
-    struct hm_authorization machine;  /* for an nginx key, its machine; otherwise all zero */
+    /* For an nginx key, the authorization of its machine; otherwise all zero. */
+    struct hm_authorization machine;
     struct hm_arena arena;
 };
 
@@ -505,7 +506,7 @@ void hm_state_authorize_control(struct hm_state *state, const struct hm_member *
     struct hm_permitted_key nginx = {0};
     if (hm_authorization_get(&state->view, path, &admission.arena, &holder) &&
         !hm_id_equal(&holder.key.id, &admission.key.id)) {
-        nginx = holder.nginx; /* only the daemon has a new key */
+        nginx = holder.nginx; /* keep the nginx key: only the daemon has a new key */
         holder.nginx = (struct hm_permitted_key){0};
         hm_authorization_put(state, path, &holder, out);
         admission.replaced = holder;

@@ -244,8 +244,8 @@ bool hm_authorization_restrict(const struct hm_view *view, const struct hm_membe
         authorization.revoked) {
         return false;
     }
-    bool allows_any =
-        hm_authorization_allows(&authorization, "control"); /* it could grant itself any role */
+    /* A control node could grant itself any role. */
+    bool allows_any = hm_authorization_allows(&authorization, "control");
     bool has_nginx = hm_member_has_role(requester, "nginx") &&
                      (allows_any || hm_authorization_allows(&authorization, "nginx"));
     roles->count = 0;

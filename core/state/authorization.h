@@ -13,15 +13,16 @@
 #include "core/state/state.h"
 #include "core/wire/node_key.h"
 
-#define HM_ROLE_LITE               "lite" /* the argument of `hivemind allow` for lite clients */
-#define HM_ROLE_STATE              "state" /* the pseudo-role of a plain host that carries feed `state` */
-#define HM_AUTHORIZATIONS_MAX      16384u /* machines; also the size of the deny list */
+#define HM_ROLE_LITE  "lite"  /* the argument of `hivemind allow` for lite clients */
+#define HM_ROLE_STATE "state" /* the pseudo-role of a plain host that carries feed `state` */
+/* Maximum number of authorized machines; also the size of the deny list. */
+#define HM_AUTHORIZATIONS_MAX      16384u
 #define HM_AUTHORIZATION_ROLES_MAX 64u
 
 /* The privileges that a machine was ever granted, as bits. */
 enum {
-    HM_HAD_STATE = 1,   /* a role that reads all records */
-    HM_HAD_CONTROL = 2, /* role control, with this key */
+    HM_HAD_STATE = 1,   /* the key has had a role that reads all records */
+    HM_HAD_CONTROL = 2, /* the key has had role control */
     /* The machine may know the secrets of roles that `held_roles` does not list: it could grant
      * itself any role, or the list is full. */
     HM_HAD_ANY_ROLE = 4,

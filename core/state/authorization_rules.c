@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define BATCH_MAX 256u /* changes in one event */
+#define BATCH_MAX 256u /* maximum number of changes in one event */
 
 static const struct hm_authorization_record_path all_lites = {"all-lites"};
 

@@ -13,8 +13,8 @@ void hm_authorization_put_machine(struct hm_state *state, struct hm_authorizatio
 
 /* The outcome for a key that loses its authorization. */
 enum hm_key_fate {
-    HM_KEY_FORGOTTEN, /* a token can admit it again */
-    HM_KEY_DENIED,    /* it stays on the deny list */
+    HM_KEY_FORGOTTEN, /* a token can admit the key again */
+    HM_KEY_DENIED,    /* the key stays on the deny list */
 };
 /* Removes an authorized key and its member. Removing a machine's daemon key also removes the
  * machine's record and its nginx key. Does nothing if the key is not authorized. */

@@ -13,10 +13,10 @@ struct hm_wanted;  /* a claimed (key, owner) pair with a reference count */
 struct hm_claims {
     struct hm_claimed *hosts; /* unordered */
     size_t count;
-    struct hm_index by_host; /* slots of `hosts` */
+    struct hm_index by_host; /* host id -> index in `hosts` */
     struct hm_wanted *wanted;
     size_t wanted_count;
-    struct hm_index by_key; /* slots of `wanted` */
+    struct hm_index by_key; /* claim key -> index in `wanted` */
     size_t bytes;           /* hm_claims_bytes of all hosts */
 };
 

@@ -5,7 +5,7 @@
 
 #include "core/state/records.h"
 
-#define HM_WRITE_CHANGES_MAX 256u /* also the limit for conditions */
+#define HM_WRITE_CHANGES_MAX 256u /* maximum number of changes, and of conditions, in one write */
 
 /* Initializes an empty write with space for HM_WRITE_CHANGES_MAX changes, allocated in `arena`. */
 void hm_write_begin(struct hm_request_write *write, struct hm_arena *arena);

@@ -10,7 +10,7 @@
 
 #include <string.h>
 
-#define CHANGES_MAX 256u /* per event */
+#define CHANGES_MAX 256u /* maximum number of changes in one event */
 
 static void note_host(struct hm_state *state, const struct hm_id *id, const struct hm_name *lite)
 {

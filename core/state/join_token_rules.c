@@ -7,10 +7,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define HM_STATE_TOKEN_USES_MAX 1000u                 /* unless offline or ephemeral */
-#define HM_STATE_TOKEN_LASTS_MS (7 * HM_TOKEN_DAY_MS) /* unless offline or ephemeral */
+#define HM_STATE_TOKEN_USES_MAX                                       \
+    1000u /* maximum uses of a token that is not offline or ephemeral \
+           */
+/* Maximum lifetime of a token that is not offline or ephemeral. */
+#define HM_STATE_TOKEN_LASTS_MS (7 * HM_TOKEN_DAY_MS)
 #define RETENTION_MS            HM_TOKEN_DAY_MS /* retention after expiry, so that errors can report it */
-#define MACHINES_MAX            64u             /* the limit of struct token_view */
+#define MACHINES_MAX            64u /* maximum number of machines in a struct token_view */
 
 uint32_t hm_state_token_id(struct hm_bytes public_key)
 {

@@ -124,7 +124,8 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         hm_state_keep_rules(state, &requester->id, out);
         struct hm_message kept = HM_MSG(lite_kept, .lite = *requester, .state = request->state);
         kept.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
-        struct hm_bytes before = hm_arena_copy(&arena, committed.config); /* the record changes */
+        /* Copied, because the event below replaces the record. */
+        struct hm_bytes before = hm_arena_copy(&arena, committed.config);
         hm_state_emit(state, &kept, out);
         uint64_t index = out->index;
         hm_state_change_claims(state,

@@ -30,8 +30,9 @@ const struct hm_module_record *hm_module_find_record(const struct hm_records *re
 size_t hm_module_records_after(const struct hm_records *records, const struct hm_name *scope,
                                struct hm_bytes key)
 {
+    /* An empty key starts at the first record, whose key may be empty too. */
     return key.size ? hm_records_after(records, scope, key)
-                    : hm_records_range(records, scope->text).first; /* a key may be empty */
+                    : hm_records_range(records, scope->text).first;
 }
 
 const struct hm_module_record *hm_module_record_at(const struct hm_records *records,

@@ -82,7 +82,8 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
             hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &request->state.host)->index;
         hm_state_explain_refused(state, &request->state.host, claims, count, out);
     } else if (!hm_state_refuses_config(state, &request->state, known.config, claims, count, out)) {
-        struct hm_bytes before = hm_arena_copy(&arena, known.config); /* the record changes */
+        /* Copied, because the record is about to be replaced. */
+        struct hm_bytes before = hm_arena_copy(&arena, known.config);
         hm_state_keep_rules(state, &request->state.host, out);
         hm_state_emit(state, &HM_MSG(host_changed, .state = request->state), out);
         uint64_t index = out->index;

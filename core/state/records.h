@@ -5,7 +5,7 @@
 #include "core/wire/message.h"
 
 #define HM_SCOPES_MAX  256
-#define HM_RECORDS_MAX (1u << 20) /* the maximum that a snapshot can hold */
+#define HM_RECORDS_MAX (1u << 20) /* the most records that a snapshot can hold */
 
 /* A zero-initialized struct is a valid empty table. */
 struct hm_records {
@@ -14,7 +14,7 @@ struct hm_records {
     size_t bytes;            /* total size of all keys and values */
     size_t hosts_cost;       /* hm_host_config_cost of all configs in HM_SCOPE_HOSTS */
     struct hm_scope *scopes; /* in order of creation */
-    size_t scope_count;      /* <= HM_SCOPES_MAX */
+    size_t scope_count;      /* number of scopes; <= HM_SCOPES_MAX */
 };
 
 const struct hm_record *hm_records_find(const struct hm_records *records,

@@ -11,7 +11,7 @@
 
 #define WINDOW_MS           10000u
 #define HOSTS_MIN           3u
-#define LOST_PERCENT        50u /* the brake engages above this loss */
+#define LOST_PERCENT        50u /* the removal brake engages above this percentage of loss */
 #define RECENT_FAILURES_MAX 4096u
 /* Failed hosts are retained for a day, so that a backup made while a host is offline includes
  * its config (hm_state_past_host). */

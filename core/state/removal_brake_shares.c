@@ -12,7 +12,7 @@ struct share {
 };
 
 struct hm_shares {
-    bool stale; /* must be counted again before use */
+    bool stale; /* the counts are outdated, and must be recomputed before use */
     struct share *items;
     size_t count;
     struct hm_index by_name;

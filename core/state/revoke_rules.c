@@ -4,7 +4,7 @@
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 
-#define NAMED_MAX 8u /* the limit of the lists in message revocation */
+#define NAMED_MAX 8u /* maximum length of the lists in a revocation message */
 
 struct report {
     struct hm_revocation result;
@@ -164,7 +164,7 @@ static void revoke_name(struct hm_state *state, const struct hm_name *name, stru
         hm_authorization_revoke_lite(state, name, out);
     } else if (is_bound && !hm_authorization_get(view, hm_authorization_path("node", name),
                                                  &report->arena, &machine)) {
-        note_node(view, name, report); /* only the machine's nginx key */
+        note_node(view, name, report); /* the name refers only to a machine's nginx key */
         note_roles(&authorization, report);
         hm_authorization_remove_key(state, authorization.key.id, HM_KEY_DENIED, out);
     } else {

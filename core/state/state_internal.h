@@ -16,20 +16,21 @@ struct hm_state {
     struct hm_view view;
     struct hm_claims claims;
     struct hm_sessions *sessions; /* the log's sessions, while a request is decided */
-    uint32_t feature;             /* committed level; <= every member's level */
+    uint32_t feature;             /* committed feature level; <= every member's level */
     uint32_t survivor_feature; /* the survivor's level while a recovery is decided; otherwise 0 */
     /* Ring buffer: the event with index i is at i % events_capacity. Owns the event bodies. */
     struct hm_event *events;
-    size_t events_capacity; /* HM_STATE_EVENTS_MAX, or more once a request needed it */
+    size_t events_capacity; /* HM_STATE_EVENTS_MAX, or more if a request needed more */
     size_t events_bytes;    /* total size of the bodies */
     struct hm_recent_failure
         *recent_failures; /* hosts that failed within a day, oldest first; `host` is owned */
     size_t recent_failures_count;
-    size_t recent_failures_expired; /* this many are too old to count for the removal brake */
-    struct hm_shares *shares;       /* cached loss of each service; NULL: not computed yet */
-    struct hm_moved *moved;         /* hosts that the current request affected */
+    /* Number of entries that are too old to count for the removal brake. */
+    size_t recent_failures_expired;
+    struct hm_shares *shares; /* cached loss of each service; NULL: not computed yet */
+    struct hm_moved *moved;   /* hosts that the current request affected */
     size_t moved_count;
-    uint64_t oldest;           /* oldest <= view.index + 1 */
+    uint64_t oldest;           /* index of the oldest retained event; <= view.index + 1 */
     uint64_t first_of_request; /* index of the latest request's first event */
     uint64_t time_ms;          /* log time of the current request */
     struct hm_id origin;
@@ -63,7 +64,7 @@ void hm_state_put_record(struct hm_state *state, const char *scope, struct hm_by
 /* A change of the virtual hosts that a host claims. */
 struct hm_claims_change {
     const struct hm_id *host;
-    bool failed;            /* the host has failed, and claims none */
+    bool failed;            /* the host has failed, and has no claims */
     struct hm_bytes before; /* the old config if the host changes it; otherwise empty */
     struct hm_bytes after;
     const struct hm_claim *claims; /* the new claims */
@@ -183,7 +184,7 @@ void hm_state_keep_last_nginx(struct hm_state *state, const struct hm_name *name
 enum hm_going {
     HM_GOING_LEFT,
     HM_GOING_FAILED,
-    HM_GOING_HELD, /* failed; config and claims stay */
+    HM_GOING_HELD, /* the host failed, but the removal brake retains its config and claims */
 };
 void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum hm_going how,
                             struct hm_outcome *out);

@@ -20,7 +20,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define GRANTED_RECORDS_MAX (HM_RECORDS_MAX / 4 * 3) /* the rest is for members and hosts */
+/* The remaining records are reserved for members and hosts. */
+#define GRANTED_RECORDS_MAX (HM_RECORDS_MAX / 4 * 3)
 
 /* Limit for the events of grants; with those of the write itself they stay below
  * HM_STATE_EVENTS_MAX. */
@@ -301,7 +302,7 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
 
 /* ---- grants ---- */
 
-#define CLOSED_MAX 16384u /* stored IP allowlists; see below */
+#define CLOSED_MAX 16384u /* maximum number of stored IP allowlists */
 
 static bool has_room_for_rule(const struct hm_state *state)
 {
@@ -473,7 +474,7 @@ static bool is_refused(const struct hm_state *state, const struct hm_allowed *al
         return !hm_state_allows(allowed, claim->key);
     }
     if (record->value.size >= sizeof owner.text) {
-        return true; /* not a service's name */
+        return true; /* the value is too long to be a service name */
     }
     memcpy(owner.text, record->value.data, record->value.size);
     owner.size = (uint8_t)record->value.size;

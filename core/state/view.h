@@ -14,7 +14,7 @@
 
 /* A zero-initialized struct is a valid empty view, without a cluster. */
 struct hm_view {
-    uint64_t cluster; /* 0: none */
+    uint64_t cluster; /* id of the cluster; 0: none */
     uint64_t epoch;
     struct hm_id history;
     uint64_t index;            /* index of the latest event seen */

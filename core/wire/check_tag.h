@@ -21,14 +21,14 @@ enum hm_check_what {
  * `none`, `tcp`, `reported` (the result is reported from outside), `https`, or empty for HTTP. */
 struct hm_check_tag {
     enum hm_check_what what;
-    uint32_t port;     /* 0: the service's port */
+    uint32_t port;     /* port to check; 0: the service's port */
     uint32_t every_ms; /* check interval; 0: the default. For `reported`: the TTL of a report; 0: no
                           TTL */
-    uint32_t timeout_ms; /* 0: the default */
+    uint32_t timeout_ms; /* check timeout; 0: the default */
     uint32_t fall;       /* consecutive failures until the check is failing; 0: the default */
     uint32_t gone_ms;    /* withdraw the service after failing this long; 0: never */
     uint32_t here;       /* 1: the application listens on the loopback address */
-    char path[HM_TAG_BYTES_MAX + 1]; /* empty: none */
+    char path[HM_TAG_BYTES_MAX + 1]; /* path of an HTTP check; empty: none */
     char id[HM_TAG_BYTES_MAX + 1];   /* distinguishes several checks; may be empty */
     char name[HM_TAG_BYTES_MAX + 1]; /* display name; omitted if it does not fit */
 };

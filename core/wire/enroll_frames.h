@@ -32,11 +32,12 @@
 #include "core/wire/root_key.h"
 #include "core/wire/token_text.h"
 
-#define HM_ENROLL_FRAME_BYTES  1200u
-#define HM_ENROLL_REQUEST      0x71u
-#define HM_ENROLL_ANSWER       0x72u
-#define HM_ENROLL_BODY_MAX     512u  /* limit of a question's body */
-#define HM_ENROLL_REPLY_MAX    1080u /* limit of the message in an answer, with its signature */
+#define HM_ENROLL_FRAME_BYTES 1200u
+#define HM_ENROLL_REQUEST     0x71u
+#define HM_ENROLL_ANSWER      0x72u
+#define HM_ENROLL_BODY_MAX    512u /* maximum size of a request's body */
+/* Maximum size of the message in a reply, with its signature. */
+#define HM_ENROLL_REPLY_MAX    1080u
 #define HM_ENROLL_SECRET_BYTES 32
 #define HM_ENROLL_CHECK_BYTES  16
 

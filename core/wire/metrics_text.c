@@ -7,7 +7,7 @@
 #define LABELS_MAX   8u
 #define BYTES_MAX    (512u << 10)
 #define FAMILIES_MAX 1024u
-#define TEXT_MAX     1024u /* limit of a name, a help text or a label */
+#define TEXT_MAX     1024u /* maximum size of a name, a help text or a label */
 #define BUCKETS_MAX  64u
 #define DECIMALS_MAX 18u
 

@@ -14,7 +14,7 @@
 /* All zero: there is no key. */
 struct hm_node_key {
     uint8_t public_key[HM_PUBLIC_KEY_BYTES];
-    uint8_t secret[64]; /* begins with the seed; must be wiped */
+    uint8_t secret[64]; /* the private key, which begins with the seed; must be wiped */
     struct hm_id id;    /* the key id */
 };
 

@@ -7,7 +7,8 @@
 #include "core/wire/root_key.h"
 #include "core/wire/token_text.h"
 
-#define HM_TOKEN_ROLES_BYTES 256u /* limit of a token's roles, so that they fit into a datagram */
+/* Maximum size of a token's roles, so that they fit into a datagram. */
+#define HM_TOKEN_ROLES_BYTES 256u
 
 /* Creates an offline token from a random `seed`. `terms->public_key` is ignored. The roles have at
  * most HM_TOKEN_ROLES_BYTES, as hm_token_roles_bytes() counts them (asserted). */

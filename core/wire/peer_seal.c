@@ -8,7 +8,7 @@
 #include <sodium.h>
 #include <string.h>
 
-#define NUMBER_BYTES 4 /* bytes of a node id, in front of the key id */
+#define NUMBER_BYTES 4 /* size of the part of a node id that precedes the key id */
 #define SALT_BYTES   8
 #define LABEL_BYTES  4
 

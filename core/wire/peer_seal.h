@@ -61,8 +61,9 @@ struct hm_peer_seal {
     bool (*is_impostor)(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
 
     struct hm_peer_sessions sessions; /* initialized by the caller */
-    struct hm_agreement cache[32];    /* by a hash of the key id */
-    unsigned known_agreements;        /* in this turn; the caller resets both to 0 */
+    struct hm_agreement cache[32];    /* key agreements, indexed by a hash of the key id */
+    /* Key agreements in this loop iteration; the caller resets both counters to 0. */
+    unsigned known_agreements;
     unsigned unknown_agreements;
 };
 

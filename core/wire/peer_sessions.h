@@ -36,7 +36,7 @@ struct hm_peer_session {
     uint64_t cluster_counter; /* counter of that frame */
     struct hm_addr source;    /* source address of the last payload; set by the transport */
     uint64_t last_use;        /* value of hm_peer_sessions.uses at the last accepted frame */
-    bool is_known;            /* it is in the table of known keys */
+    bool is_known;            /* the session is in the table of known keys */
 };
 
 struct hm_session_table {
@@ -44,7 +44,7 @@ struct hm_session_table {
     size_t count; /* <= count_max */
     size_t count_max;
     struct hm_index by_key;
-    struct hm_index by_label; /* of incoming frames */
+    struct hm_index by_label; /* sessions by the label of incoming frames */
 };
 
 /* Returns true if the key belongs to a node that the cluster has admitted. */
@@ -57,7 +57,7 @@ typedef bool hm_knows_key(void *context, const struct hm_id *id, const struct hm
 struct hm_peer_sessions {
     struct hm_session_table known;
     struct hm_session_table unknown;
-    hm_knows_key *knows; /* NULL: all keys are known */
+    hm_knows_key *knows; /* returns whether a key is known; NULL: all keys are known */
     void *context;       /* context of `knows` */
     uint64_t seed;       /* seed of the hash indexes; random */
     uint64_t uses;

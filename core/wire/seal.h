@@ -96,8 +96,9 @@ HM_MUST_USE enum hm_status hm_open_shared(const struct hm_key *key, struct hm_by
 
 /* The guarantee that the seal of a received payload provides. */
 enum hm_seal_form {
-    HM_SEAL_BOUND,  /* it was sealed for this process, and has not been received before */
-    HM_SEAL_SHARED, /* only that some holder of the cluster key sealed it, at some time */
+    HM_SEAL_BOUND, /* the frame was sealed for this process, and has not been received before */
+    /* Proves only that some holder of the cluster key sealed the frame, at some time. */
+    HM_SEAL_SHARED,
 };
 
 /* ---- streams ----
@@ -134,7 +135,7 @@ HM_MUST_USE enum hm_status hm_preamble_read(const struct hm_key *key,
 /* One direction of one stream, at either end. */
 struct hm_stream_seal {
     uint8_t subkey[HM_KEY_BYTES];
-    uint64_t counter; /* frames so far */
+    uint64_t counter; /* number of frames so far */
 };
 
 enum hm_stream_direction { HM_STREAM_FROM_CONNECTOR = 1, HM_STREAM_FROM_ACCEPTOR = 2 };

@@ -5,7 +5,7 @@
 struct hm_bytes hm_signature_cut(struct hm_bytes body)
 {
     struct hm_reader in = hm_reader_of(body);
-    (void)hm_get_varint(&in); /* the kind of the message, then its length */
+    (void)hm_get_varint(&in); /* skips the kind of the message; its length follows */
     (void)hm_get_bytes(&in, hm_get_varint(&in));
     body.size -= in.bad ? 0 : hm_reader_left(&in);
     return body;

@@ -117,7 +117,8 @@ enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struc
             hm_buf_printf(list, "%s%s", found ? "," : "", tag + strlen(HM_ALLOW_TAG));
             found = true;
         } else if (hm_tag_renamed_error(hm_bytes_of_text(tag))) {
-            hm_buf_printf(list, "%s%s", found ? "," : "", tag); /* not a valid network */
+            /* Appends the obsolete tag whole, so that it is rejected as an invalid network. */
+            hm_buf_printf(list, "%s%s", found ? "," : "", tag);
             found = true;
         }
     }

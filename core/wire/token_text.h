@@ -24,9 +24,9 @@
 
 struct hm_token {
     uint8_t key_hash[HM_TOKEN_HASH_BYTES];
-    uint8_t seed[HM_TOKEN_SEED_BYTES];               /* secret */
+    uint8_t seed[HM_TOKEN_SEED_BYTES];               /* the secret part of the token */
     uint8_t certificate[HM_TOKEN_CERTIFICATE_BYTES]; /* message token_certificate */
-    size_t certificate_size;                         /* 0: this is not an offline token */
+    size_t certificate_size; /* size of `certificate`; 0: this is not an offline token */
 };
 
 /* Parses a token, ignoring surrounding white space. `addresses` receives the text after '@',

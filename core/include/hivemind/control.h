@@ -67,8 +67,8 @@ struct hm_problem_source {
      * NULL. */
     const char *outage;
     /* The remaining fields are optional, as a group. */
-    uint32_t request;  /* sent without a body to any node with the role */
-    const char *topic; /* completes "cannot query the .." */
+    uint32_t request;  /* request number; sent without a body to any node with the role */
+    const char *topic; /* noun phrase for the error message "cannot query the TOPIC" */
     /* Adds the problems that a successful reply shows. `reply` is untrusted. Runs on any thread. */
     void (*report)(struct hm_bytes reply, struct hm_problem_list *list);
 };
@@ -95,9 +95,9 @@ void hm_problem_set_command(struct hm_problem_list *list, const struct hm_name *
  * context of the module's role, and has its own hm_module_state. It provides the members, the
  * catalog, the records, hm_module_write and logging, but no timers and no role requests. */
 struct hm_control_hooks {
-    uint32_t abi;                        /* HM_ABI */
+    uint32_t abi;                        /* must be HM_ABI */
     const char *role;                    /* the role that `revoked` and `query` are for */
-    const struct hm_scope_rules *scopes; /* NULL: none */
+    const struct hm_scope_rules *scopes; /* rules for the module's record scopes; NULL: none */
     size_t state_size;                   /* size of hm_module_state, which is zeroed */
     /* Adds fields to `hivemind status`. Use this hook for failures that the role cannot report,
      * for example because none of its nodes is left. */
@@ -119,7 +119,8 @@ struct hm_control_hooks {
      * `reply`. Only the first module, by name, that has this hook for a role is called. */
     void (*query)(struct hm_module_ctx *ctx, uint64_t term, struct hm_bytes request,
                   struct hm_buf *reply);
-    const struct hm_problem_source *problems; /* for `role`; NULL: none */
+    /* How to query the problems of `role`; NULL: not supported. */
+    const struct hm_problem_source *problems;
 };
 
 /* The next two functions are only for the hooks `lead_tick` and `query`. */

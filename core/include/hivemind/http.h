@@ -64,7 +64,7 @@ struct hm_http_message {
 
 /* An HTTP response. The `http` role owns the buffer, which is empty at first. */
 struct hm_http_output {
-    unsigned status;    /* 200 at first */
+    unsigned status;    /* HTTP status code; initially 200 */
     const char *type;   /* media type, a static string; NULL: the API's JSON media type */
     struct hm_buf body; /* for a status of 400 or above: the error message, without a period */
 };

@@ -43,10 +43,10 @@ extern "C" {
 #define HIVEMIND_ABI 1u
 
 #define HIVEMIND_ADDRESS_BYTES      56           /* IP:PORT or [IP6]:PORT, including the NUL */
-#define HIVEMIND_ENTRY_BYTES_MAX    1048000u     /* per submission */
-#define HIVEMIND_SNAPSHOT_BYTES_MAX (480u << 20) /* output of a machine's `snapshot` */
-#define HIVEMIND_MEMBERS_MAX        64u          /* per log */
-#define HIVEMIND_LOGS_MAX           64u          /* per server */
+#define HIVEMIND_ENTRY_BYTES_MAX    1048000u     /* maximum size of one submitted entry */
+#define HIVEMIND_SNAPSHOT_BYTES_MAX (480u << 20) /* maximum size of a state machine's snapshot */
+#define HIVEMIND_MEMBERS_MAX        64u          /* maximum members per log */
+#define HIVEMIND_LOGS_MAX           64u          /* maximum logs per server */
 #define HIVEMIND_CALLS_MAX          16384u       /* outstanding calls per participant */
 
 /* ---- identities ---- */
@@ -113,7 +113,7 @@ struct hivemind_server_config {
     uint64_t seed; /* for election timers and session ids; 0: a random seed */
     /* The election timeout, randomized between this value and twice this value. 0 means 300. */
     uint32_t election_ms;
-    uint32_t heartbeat_ms; /* 0: 50 */
+    uint32_t heartbeat_ms; /* interval between Raft heartbeats; 0: 50 ms */
 };
 
 struct hivemind_server;
@@ -221,7 +221,7 @@ struct hivemind_log_config {
     const void *snapshot;
     size_t snapshot_size;
     uint32_t keep_entries; /* entries retained for reading; 0: 65,536; at most 131,072 */
-    uint32_t keep_bytes;   /* their size; 0: 1 MiB, at most 4 MiB */
+    uint32_t keep_bytes;   /* size limit of the retained entries; 0: 1 MiB; at most 4 MiB */
 };
 
 /* Opens a participant of a log that is not yet open on this server. `*out` is valid until
@@ -270,7 +270,7 @@ struct hivemind_state {
     bool ready;                /* there is a leader; on the leader, a quorum is responding */
     bool broken;               /* an entry or snapshot was invalid; nothing more is applied */
     bool disk_failing;         /* cannot vote or be leader until the disk recovers */
-    struct hivemind_id leader; /* zero: not known */
+    struct hivemind_id leader; /* id of the leader; zero: not known */
     bool set_back; /* the directory was rolled back before startup: this participant lacked entries
                       that it had acknowledged, and received them again. Its earlier votes are lost;
                       if that risk is unacceptable, remove it and re-add it with a new id. Also set
@@ -279,8 +279,8 @@ struct hivemind_state {
     uint64_t term;
     uint64_t index;   /* index of the last entry applied locally */
     uint64_t oldest;  /* index of the oldest readable entry; index + 1 if none */
-    uint64_t pending; /* entries stored locally but not known to be committed */
-    uint64_t waiting; /* outstanding calls of this participant */
+    uint64_t pending; /* number of entries stored locally but not known to be committed */
+    uint64_t waiting; /* number of outstanding calls of this participant */
     uint64_t refused; /* malformed or misdirected frames that this server received */
 };
 
@@ -291,7 +291,7 @@ HM_MUST_USE enum hm_status hivemind_state(const struct hivemind_participant *par
 struct hivemind_member {
     struct hivemind_id id;
     char address[HIVEMIND_ADDRESS_BYTES];
-    bool votes; /* false: a learner */
+    bool votes; /* true: a voter; false: a learner */
 };
 
 /* Copies up to `most` members of the current local configuration to `out`, and sets `*count` to

@@ -13,8 +13,9 @@
 extern "C" {
 #endif
 
-#define HIVEMIND_NAME_BYTES_MAX  255u
-#define HIVEMIND_NAMES_BYTES_MAX (4u << 20) /* all names and owners, plus 16 bytes each */
+#define HIVEMIND_NAME_BYTES_MAX 255u
+/* Maximum total size of all names and owners, plus 16 bytes each. */
+#define HIVEMIND_NAMES_BYTES_MAX (4u << 20)
 
 struct hivemind_names;
 

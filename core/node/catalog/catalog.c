@@ -23,7 +23,7 @@
 #define PUSHES_BYTES_MAX (128u << 20)
 
 struct withdrawn {
-    struct hm_bytes vhost; /* owned */
+    struct hm_bytes vhost; /* name of the virtual host; owned */
     hm_ms until;
 };
 

@@ -19,7 +19,7 @@ struct hm_catalog_host {
     struct hm_version version;           /* version of the served config */
     struct hm_version committed;         /* newest committed version; 0, 0: none yet */
     const struct hm_host_config *config; /* decoded; without addresses, `addr` is used */
-    hm_ms suspect_until;                 /* 0: not suspect */
+    hm_ms suspect_until; /* when the suspicion of the host expires; 0: not suspect */
     /* The host failed, but the removal brake keeps serving it. */
     bool braked;
     /* For a lite client, the node that holds its lease; none: the host is a member. */

@@ -30,10 +30,10 @@ struct hm_catalog_entry {
 struct hm_catalog_entries {
     struct hm_catalog_entry **items; /* NULL: a free slot */
     size_t count;
-    size_t free;                                            /* no slot below this index is free */
-    struct hm_index by_id;                                  /* all hosts */
-    struct hm_index by_name;                                /* see hm_host_table_file() */
-    struct hm_offers offers;                                /* see hm_host_table_file() */
+    size_t free;             /* no slot below this index is free */
+    struct hm_index by_id;   /* index of all hosts by id */
+    struct hm_index by_name; /* hosts by name; see hm_host_table_file() */
+    struct hm_offers offers; /* hosts by service; see hm_host_table_file() */
     struct hm_reconcile_bucket parts[HM_RECONCILE_BUCKETS]; /* sums over shared entries */
 };
 

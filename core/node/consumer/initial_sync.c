@@ -21,7 +21,7 @@
 #define TRIES_BEFORE_CACHE 6u     /* attempts before resuming from the cached state */
 /* Denials before the records are dropped; a role may be granted soon. */
 #define DENIALS            3u
-#define LOOK_CALL          UINT64_MAX /* see look_for_control */
+#define LOOK_CALL          UINT64_MAX /* call id of the queries that look_for_control sends */
 #define REQUESTS_PER_BATCH 256u
 #define REQUEST_MORE_MS    20u
 #define REQUEST_AGAIN_MS   1000u

@@ -10,8 +10,8 @@ struct hm_initial_sync {
     /* The feed position of the first control node with a quorum that responded. Reset to zero
      * when the next first page is accepted. */
     struct hm_feed_position floor;
-    hm_ms look_at;     /* when to query for such a node next; HM_NEVER: one has responded */
-    hm_ms drop_at;     /* when unverified host configs are dropped from the catalog */
+    hm_ms look_at; /* when to query a control node next; HM_NEVER: a control node has responded */
+    hm_ms drop_at; /* when unverified host configs are dropped from the catalog */
     hm_ms keeps_until; /* after a recovery, nothing is dropped before this time */
     bool behind;       /* accept only records from a later position than this node's */
     /* Only some pages are loaded. The old records are served until all pages are loaded. */
@@ -23,7 +23,7 @@ struct hm_initial_sync {
     struct hm_peer source; /* the source that was queried last */
     /* First call for this page; the first response from any source is used. */
     uint64_t first_call;
-    uint64_t call; /* the last call */
+    uint64_t call; /* id of the last call */
     hm_ms requested_at;
     hm_ms retry_at;
     struct hm_name after_scope;

@@ -30,7 +30,7 @@ struct hm_state_cache {
     bool is_wanted;
     bool is_dropped; /* the roles have stopped serving, and the file's removal was requested */
     struct hm_feed_position last; /* position of the last copy in feed `state` */
-    uint64_t members;             /* its position in feed `members` */
+    uint64_t members;             /* position of the last copy in feed `members` */
     hm_ms write_at;               /* earliest time to write the next change */
     hm_ms renew_at;               /* when to rewrite the file even without a change */
 };

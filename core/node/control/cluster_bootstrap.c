@@ -312,7 +312,7 @@ void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sende
     struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     bool joins = node->phase == HM_PHASE_JOINING && node->cluster == 0;
     if (!joins || (node->is_control && !hm_cluster_bootstrap_is_undone(node))) {
-        return; /* a node in a cluster reports that in its response to a join */
+        return; /* a node that is in a cluster reports the cluster in its response to a join */
     }
     bool is_certified =
         node->is_control && hm_trust_is_certified(node, sender, 0, reported->certificate);

@@ -9,7 +9,7 @@
 struct hm_seat {
     struct hm_addr addr;
     uint64_t call;   /* call id of the messages to this address, and of their responses */
-    struct hm_id id; /* zero: no response yet */
+    struct hm_id id; /* id of the node at this address; zero: no response yet */
     bool control;    /* the node claims to have role control */
 };
 
@@ -35,7 +35,7 @@ struct hm_cluster_bootstrap {
     size_t logged_reachable; /* number of reachable control nodes in the last logged status */
     /* Address of a member of an existing cluster; none: no cluster was detected. */
     struct hm_addr heard;
-    uint64_t round; /* `round` and `promise` are stored in the file `promise` */
+    uint64_t round; /* this node's bootstrap round; stored with `promise` in the file `promise` */
     struct hm_promise promise;
     struct hm_seat seats[HM_NODE_JOIN_MAX];
     uint64_t last_call;

@@ -10,7 +10,7 @@
 #define TRY_GAP_MS 200u
 #define SILENT_MS  5000u /* test timeout; a machine that is booting or runs many nodes is slow */
 #define HALF_MS    1000u /* timeout for UDP after TCP has worked */
-#define WITNESS_MS 2000u /* timeout for the observers */
+#define WITNESS_MS 2000u /* timeout for the observers' probes of the joiner */
 
 static bool is_well(void *context, const struct hm_id *id)
 {

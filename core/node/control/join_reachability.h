@@ -14,7 +14,7 @@ struct hm_joiner_probe {
     bool stream;        /* the TCP probe was answered: a stream to the joiner works */
     uint8_t tries;      /* datagrams sent since the last response */
     uint8_t witnesses;  /* observers that were asked to probe the joiner in the latest round */
-    uint8_t reached_by; /* how many of them reached the joiner */
+    uint8_t reached_by; /* number of those observers that reached the joiner */
     hm_ms next_at;      /* when to send the next datagram */
     hm_ms until;        /* end of the test */
 };

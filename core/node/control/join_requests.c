@@ -371,7 +371,7 @@ static void let_wait(struct hm_node *node, const struct hm_sender *sender,
     struct hm_waiting_join *waiting =
         HM_FIND(joins->items, joins->count, one, hm_id_fits(&one->peer.id, &sender->key));
     if (waiting && !hm_id_equal(&waiting->peer.id, &join->member.id)) {
-        return; /* a key has one waiting join; its other id asks again */
+        return; /* only one join may wait per key; the join with the other id is retried */
     }
     bool is_elsewhere = !waiting || !hm_addr_equal(&waiting->peer.addr, &join->member.addr);
     if (waiting && waiting->batch && is_elsewhere) {

@@ -69,7 +69,7 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
     }
     *out = authorization.token ? (struct hm_id){{0}} : key;
     memcpy(out->bytes, &authorization.token,
-           sizeof authorization.token); /* a key id begins with zeros */
+           sizeof authorization.token); /* no collision with a key id, which begins with zeros */
     return true;
 }
 

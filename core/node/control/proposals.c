@@ -15,9 +15,10 @@
 
 #include <stdio.h>
 
-#define HOPS_MAX             4u
-#define VOTERS_ANSWER_MS     1000u /* 20 heartbeats */
-#define REMOVAL_RETENTION_MS 5000u /* the request is retried within 2 s */
+#define HOPS_MAX         4u
+#define VOTERS_ANSWER_MS 1000u /* time within which a voter must respond; 20 heartbeats */
+/* How long a removal request is remembered; the request is retried within 2 s. */
+#define REMOVAL_RETENTION_MS 5000u
 /* Limits for uncommitted requests, per key and in total. Above a limit, only control nodes may
  * submit. A flood would delay heartbeats, and also the `revoke` that is meant to stop the flood. */
 #define PENDING_OF_KEY_MAX 128u
@@ -29,7 +30,8 @@ struct removal {
     uint64_t seq;
     hm_ms requested_at;
     struct hm_other_voters others; /* the latest tally; `count` never drops below its first value */
-    struct hm_id passed;           /* the voter, once the request has been allowed into the log */
+    /* The voter to remove, once the request has been allowed into the log; zero before that. */
+    struct hm_id passed;
 };
 
 /* A zeroed struct is a valid initial state. */
@@ -267,8 +269,9 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
         revokes  ? hm_members_find_name(members, &request->request_revoke.name)
         : leaves ? hm_members_find(members, &submit->session)
                  : NULL;
+    /* The log rejects a request to revoke the leader itself. */
     if (!voter || !hm_raft_votes(node->control.raft, &voter->id) ||
-        (revokes && hm_id_equal(&voter->id, &node->id))) { /* the log rejects that request */
+        (revokes && hm_id_equal(&voter->id, &node->id))) {
         return false;
     }
     struct removal *removal = find_removal(node, submit);
@@ -325,7 +328,8 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     bool knows_log = hm_generation_knows_log(node);
     if (!hm_id_equal(&requester.id, &node->id) &&
         !hm_authorization_restrict(node->view, &requester, &roles, &requester)) {
-        out->status = knows_log ? HM_REMOVED : HM_BUSY; /* the permit may not be applied yet */
+        /* The authorization record may not be applied yet. */
+        out->status = knows_log ? HM_REMOVED : HM_BUSY;
         return true;
     }
     if (message.kind == HM_MSG_request_shown_token &&

@@ -25,8 +25,9 @@
 #define SETTLED_MS           5000u   /* a quorum that has lasted longer does not yield to a claim */
 #define ALONE_MS             10000u  /* after this long without a quorum, any claim is accepted */
 #define CLAIM_MS             600000u /* how long the last claim is shown in the status */
-#define LEADER_MS            3000u   /* the same for a leader's claim, which is repeated */
-#define STRAY_MS             60000u  /* the same for the report of a stray member */
+/* How long a leader's claim is shown; the leader repeats the claim. */
+#define LEADER_MS 3000u
+#define STRAY_MS  60000u /* how long the report of a stray member is shown */
 /* One recovery reconnects a stray member that is at most this many recoveries ahead. */
 #define STRAYS_MAX   16u
 #define CLAIM_LOG_MS 60000u

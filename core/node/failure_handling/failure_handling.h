@@ -16,7 +16,7 @@
  * check has not started. */
 struct hm_former_address {
     struct hm_addr addr; /* the member's address in the log */
-    uint64_t call;       /* call id of the last query: the join's id, or see `is_claimed` */
+    uint64_t call;       /* call id of the last query: the join's id, or a nonce if `is_claimed` */
     bool is_claimed;     /* another process was reported at the address; `call` is a nonce */
     bool moved;          /* the joiner itself responds there, or no process runs there */
     bool is_taken; /* another process responds there; only set for this node's own old address */

@@ -25,8 +25,8 @@ struct hm_liveness_sweep {
     size_t missing; /* members that have not responded in this generation yet */
     struct hm_index by_id;
     uint64_t term;  /* term in which the last sweep started */
-    unsigned round; /* zero-based */
-    size_t next;    /* next entry of this round */
+    unsigned round; /* number of the current round, from 0 */
+    size_t next;    /* index of the next entry to ping in this round */
     hm_ms next_at;
 };
 

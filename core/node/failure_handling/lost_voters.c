@@ -55,7 +55,8 @@ size_t hm_lost_voters_left_behind(const struct hm_node *node,
 {
     uint64_t oldest;
     uint64_t newest;
-    uint64_t recovered_ms = 0; /* the recovery removed the nodes in the same log entry */
+    /* Time of the recovery, which removed the nodes in the same log entry. */
+    uint64_t recovered_ms = 0;
     size_t count = 0;
     bool begins_list = false; /* a recovery that removes no node leaves the list unchanged */
     HM_LOCAL(hm_arena, arena);

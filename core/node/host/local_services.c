@@ -22,9 +22,9 @@
 struct hm_local_services {
     struct hm_buf config; /* message host_config; empty: nothing was published */
     struct hm_version version;
-    uint64_t submit_call; /* the pending submit; 0: none */
+    uint64_t submit_call; /* call id of the pending submission; 0: none */
     hm_ms answered_at;    /* time of the last commit */
-    hm_ms submit_at;      /* earliest time for the next submit after a rejection */
+    hm_ms submit_at;      /* earliest time for the next submission after a rejection */
     bool expired;         /* the last submit was older than this node's log session */
     bool is_outdated;     /* two consecutive submits expired: the disk was rolled back */
     /* The submit was not accepted, because the control plane has no quorum. */
@@ -32,8 +32,9 @@ struct hm_local_services {
     struct hm_version submitted; /* the version that `submit_call` submits */
     struct hm_version committed; /* the newest committed version */
     uint64_t committed_index;
-    char refused[256];      /* why the log rejected some virtual hosts; empty: none were rejected */
-    struct hm_buf refusals; /* the same per service, as a message `refusals`; may be empty */
+    char refused[256]; /* why the log rejected some virtual hosts; empty: none were rejected */
+    /* The reasons for each service, as a `refusals` message; may be empty. */
+    struct hm_buf refusals;
 };
 
 static struct hm_host_state local_state(const struct hm_node *node)

@@ -23,8 +23,10 @@
 #define SOON_MS          100u
 #define AGAIN_MS         1000u
 #define CHANGE_WAITS_MAX 256u
-#define WAIT_MS          55000u /* less than the 60 s after which a request is dropped */
-#define NO_QUORUM_MS     2000u  /* longer than two election rounds */
+/* Maximum wait; less than the 60 s after which a request is dropped. */
+#define WAIT_MS 55000u
+/* Time without a quorum that is reported; longer than two election rounds. */
+#define NO_QUORUM_MS 2000u
 
 /* A zeroed struct is an empty list. */
 struct hm_propagation_reports {
@@ -55,7 +57,8 @@ struct hm_change_wait {
     hm_ms until;
     size_t role_count;
     struct hm_name roles[ROLES_MAX];
-    uint64_t who_calls[ROLES_MAX]; /* 0: the consumers of this role are known */
+    /* Pending call that lists the consumers of each role; 0: the consumers are known. */
+    uint64_t who_calls[ROLES_MAX];
     struct awaited *awaited;
     size_t awaited_count;
 };

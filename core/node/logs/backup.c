@@ -16,8 +16,8 @@
 #define TOKEN_BIT (UINT64_C(1) << 63)
 
 #define ANSWER_MS 5000u
-#define AGAIN_MS  200u   /* a live leader responds sooner */
-#define PIECE_MS  1000u  /* a live node responds sooner */
+#define AGAIN_MS  200u   /* retry interval of a request to the leader */
+#define PIECE_MS  1000u  /* retry interval of a request for a snapshot piece */
 #define IDLE_MS   30000u /* a reader that is idle for this long is considered gone */
 
 /* Shorter timeouts apply if the reader is a control node, which can then try another node. */

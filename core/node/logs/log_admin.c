@@ -11,9 +11,9 @@
 #include "core/node/runtime/outgoing_requests.h"
 #include "core/state/conditional_write.h"
 
-#define HM_MADE_MAX  60u   /* limit for `log create` */
-#define LOGS_MAX     64u   /* limit including the logs of roles */
-#define COMMIT_MS    4000u /* less than the timeout of a forwarding node */
+#define HM_MADE_MAX  60u   /* maximum number of logs made with `log create` */
+#define LOGS_MAX     64u   /* maximum number of logs, including the logs of roles */
+#define COMMIT_MS    4000u /* commit timeout; less than the timeout of a forwarding node */
 #define ROLE_LOGS_MS 500u
 #define KEEP_BYTES   (4u << 20)
 
@@ -316,7 +316,7 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
                                         : "");
     } else if (there) {
         struct hm_message once = *request->message;
-        once.log_delete.log = known.record.id; /* for a retry */
+        once.log_delete.log = known.record.id; /* a retry must delete the same log */
         submit_record(node, &(struct hm_request){.message = &once, .token = request->token}, &name,
                       NULL, 0);
     } else {

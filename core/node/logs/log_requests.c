@@ -23,7 +23,7 @@
 /* The calls of kind HM_CALL_LOG. A zeroed struct is a valid initial state. */
 struct hm_log_calls {
     size_t count;
-    size_t bytes;    /* total size of their messages */
+    size_t bytes;    /* total size of the calls' messages */
     bool is_cut_off; /* the last query to the event log did not reach a leader in time */
     struct hm_client_sessions sessions;
     struct hm_random random; /* only for session ids, which must be unguessable */
@@ -42,8 +42,9 @@ struct hm_log_calls {
     4000u /* timeout for a forwarded call: less than the forwarding node's timeout */
 #define HOPS_MAX      3u
 #define RETRY_MOST_MS 400u
-#define REMOTE_MS     800u /* a live leader responds sooner */
-#define UNKNOWN_TRIES 4u   /* the log may just have been created on another node */
+#define REMOTE_MS     800u /* timeout of a request to a remote leader */
+/* Attempts before a log is reported as not found; it may just have been created on another node. */
+#define UNKNOWN_TRIES 4u
 #define FOLLOW_MS     500u /* how long a remote replica waits for an entry: less than REMOTE_MS */
 
 /* The fields that all log requests have: the log's name and the hop count. */
@@ -514,7 +515,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
     } else if (*heading_of(message).hops > HOPS_MAX) {
         end_with_status(node, call, HM_NOT_LEADER, "this node is not the leader of the log");
     } else if (!next_stop(node, call, name_of(message), named, &to)) {
-        return; /* retried soon */
+        return; /* the call is retried soon */
     } else if (needs_session) {
         query_log_time(node, call, &to, name_of(message));
     } else {

@@ -14,9 +14,9 @@
 /* Interval in strict mode, where the checks are the only source of events. */
 #define AGAIN_MS  1000u
 #define AHEAD     4u    /* responses tolerated from a control node that lags behind this node */
-#define BACK      64u   /* number of verified events that are read again */
+#define BACK      64u   /* number of verified events that a check reads again */
 #define SILENT    8u    /* after this many unanswered checks, the control plane may have moved */
-#define SILENT_MS 5000u /* interval between the checks after that */
+#define SILENT_MS 5000u /* interval between checks after SILENT unanswered checks */
 
 struct hm_feed_checks {
     struct feed_check {

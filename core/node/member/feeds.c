@@ -129,7 +129,8 @@ static bool accept_event(void *context, uint8_t feed, const struct hm_event *eve
     }
     node->dropped++;
     refused->items[feed].position = position;
-    if (!refused->request_at) { /* spreads the pulls to about 1000 per second */
+    /* The random delay spreads the cluster's pulls to about 1000 per second. */
+    if (!refused->request_at) {
         refused->request_at = node->now + 1 + hm_random_below(&node->random, node->view->total + 1);
     }
     return false;

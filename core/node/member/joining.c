@@ -54,15 +54,15 @@ struct hm_joining {
     /* A member that may have been removed sends one join, and remains a member meanwhile. */
     bool joins_once;
     hm_ms began_at;       /* when this node started joining */
-    hm_ms silent_since;   /* no join was answered since then */
-    bool by_datagram;     /* a member has reached this node over UDP since then */
-    bool by_stream;       /* and over TCP */
+    hm_ms silent_since;   /* no join has been answered since this time */
+    bool by_datagram;     /* a member has reached this node over UDP since `silent_since` */
+    bool by_stream;       /* a member has reached this node over TCP since `silent_since` */
     bool connects;        /* this node has connected to a node with the same cluster key */
     struct hm_buf why;    /* reason for the last rejection; empty: no response yet */
     const char *obstacle; /* the reason as a keyword; NULL: there is no keyword */
     bool is_revoked;      /* the reason is a revocation that a trusted control node has reported */
     uint32_t next_lender; /* next consumer to contact, from the end of the trusted list */
-    hm_ms proved_until;   /* see PROVED_MS */
+    hm_ms proved_until;   /* until this time, a trusted control node's reason takes precedence */
 };
 
 struct hm_bytes hm_joining_why(const struct hm_node *node)
@@ -559,7 +559,7 @@ void hm_joining_become_member(struct hm_node *node)
                     (unsigned long long)node->view->total);
     node->report_at = node->now;
     hm_known_members_cancel_refresh(node);
-    if (node->feeds[HM_FEED_MEMBERS].gave_up) { /* the feed reports this only once */
+    if (node->feeds[HM_FEED_MEMBERS].gave_up) { /* the feed notifies HM_FEED_BEHIND only once */
         hm_known_members_want_fresh(node, 0);
     }
     if (node->consumes) {

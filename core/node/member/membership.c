@@ -305,7 +305,8 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
         return;
     }
     struct hm_message heard = *message;
-    if (heard.kind == HM_MSG_stopping) { /* from another generation, and unverified */
+    /* Limit the grace period: the message is from another generation, and unverified. */
+    if (heard.kind == HM_MSG_stopping) {
         heard.stopping.grace_s = (uint16_t)hm_min(heard.stopping.grace_s, RELAYED_GRACE_MAX_S);
     }
     (void)hm_swim_input(&node->swim, node->now, &sender->peer, &heard);

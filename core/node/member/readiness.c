@@ -26,7 +26,8 @@ struct hm_required_role {
      * role, or when all such members have been down for 2 s. A suspicion or a quick restart does
      * not change the value. */
     bool live;
-    hm_ms gone_at; /* since when all members with the role are down; HM_NEVER: not all are */
+    /* When the last member with the role went down; HM_NEVER: not all members are down. */
+    hm_ms gone_at;
 };
 
 struct hm_required_roles {

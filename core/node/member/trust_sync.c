@@ -210,7 +210,7 @@ static void tick_trust(struct hm_node *node)
     trust->look_at = node->now + LOOK_MS;
     if (trust->requests_left < REQUESTS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
         trust->requests_left =
-            0; /* only after one request, because the list may be ahead of the log */
+            0; /* stop only after one request, because the list may be ahead of the log */
     }
     bool waits = hm_trust_sync_waits(node, &roles);
     if (follow_control(node)) {

@@ -12,7 +12,7 @@
 #define PLACES 256u
 
 struct hm_refused_peers {
-    hm_ms announce_at[PLACES]; /* earliest time for the next message */
+    hm_ms announce_at[PLACES]; /* earliest time for the next message to the peer */
 };
 
 const struct hm_subsystem hm_subsystem_refused_peers = {.size = sizeof(struct hm_refused_peers)};

@@ -14,8 +14,9 @@
 #include <string.h>
 
 /* An unanswered request is dropped after this time. */
-#define REQUEST_MS   60000u
-#define JOIN_MS      1000u /* joins are not answered by token, so they expire sooner */
+#define REQUEST_MS 60000u
+/* Lifetime of a join request, which is not answered by token and so expires sooner. */
+#define JOIN_MS      1000u
 #define REQUESTS_MAX 16384u
 /* Limit per host address and per host key, so that one host cannot starve the others. Nodes that
  * replicate the records are exempt, because they forward the requests of hosts. */
@@ -48,7 +49,7 @@ struct held {
 struct hm_incoming_requests {
     struct hm_origin *origins;
     size_t count;
-    struct hm_index by_token; /* index into `origins` */
+    struct hm_index by_token; /* token -> index into `origins` */
     uint64_t last_token;
     uint16_t of_address[ADDRESSES];
     uint16_t of_key[ADDRESSES];

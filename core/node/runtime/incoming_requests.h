@@ -26,7 +26,8 @@ struct hm_origin {
     hm_ms forget_at;
     size_t body_bytes;    /* body size of a large role request; otherwise 0 */
     uint16_t *of_address; /* counter of open requests from the source address; NULL: not counted */
-    uint16_t *of_key;     /* the same for the key that signed the stream */
+    /* Counter of open requests for the key that signed the stream; NULL: not counted. */
+    uint16_t *of_key;
 };
 
 /* Returns a pointer to the `call` field of a request or response, or NULL for any other message. */

@@ -54,7 +54,7 @@ struct hm_node {
     const struct hm_upward *upward;
     struct hm_random random;
     hm_ms now;
-    uint64_t wall_offset; /* wall_ms - now, modulo 2^64 */
+    uint64_t wall_offset; /* wall clock minus monotonic clock, modulo 2^64 */
     enum hm_log_level log_level;
 
     /* Identity and phase. */
@@ -94,7 +94,7 @@ struct hm_node {
     enum hm_status stop_status;
 
     /* The known members and records, and the engines that keep them up to date. */
-    struct hm_view own_view;    /* used outside the control plane */
+    struct hm_view own_view;    /* the view of a node that is not a control node */
     const struct hm_view *view; /* own_view, or the state machine's view */
     struct hm_catalog *catalog; /* NULL unless the node follows feed `state` */
     struct hm_control control;
@@ -117,7 +117,7 @@ struct hm_node {
     hm_ms settled_by;
     hm_ms serves_look_at;    /* when to check again whether the roles serve the current state */
     bool has_served;         /* all roles have served the current state at least once */
-    hm_ms unserved_since;    /* every check since then found a role not serving; 0: all serve */
+    hm_ms unserved_since;    /* since when some role has not been serving; 0: all roles serve */
     uint32_t level;          /* committed feature level; 0: unknown, or read from the local state */
     hm_ms level_at;          /* when to query the level again */
     uint32_t level_pause_ms; /* pause after the next query; 0: the minimum */

@@ -13,14 +13,16 @@
 
 #define RETRY_MOST_MS 2000u
 /* Retry delay after a refused connection, multiplied by the number of attempts. */
-#define REFUSED_MS      5u
-#define HASTY_TRIES     20u
-#define RENUMBERS_MAX   4u /* renumbering cannot help a node whose disk was rolled back */
-#define FORWARD_MS      5000u
-#define LEAVE_MS        5000u
-#define COMMAND_MS      5000u
-#define COMMAND_MOST_MS 50000u /* less than the 60 s after which a request is dropped */
-#define MOVES_MS        3000u  /* deadline extension while a large message makes progress */
+#define REFUSED_MS  5u
+#define HASTY_TRIES 20u
+/* Maximum renumberings of a request; more cannot help a node whose disk was rolled back. */
+#define RENUMBERS_MAX 4u
+#define FORWARD_MS    5000u
+#define LEAVE_MS      5000u
+#define COMMAND_MS    5000u
+/* Maximum timeout of a command; less than the 60 s after which a request is dropped. */
+#define COMMAND_MOST_MS 50000u
+#define MOVES_MS        3000u /* deadline extension while a large message makes progress */
 
 struct hm_outgoing_requests {
     uint64_t seq;                         /* number of the last request in the log session */

@@ -62,8 +62,9 @@ enum hm_policy_rank {
     HM_TO_CONTROL,
     HM_TO_READER,     /* may read all records; at a plain host: a node of the trusted list */
     HM_TO_AUTHORIZED, /* has an authorization record */
-    HM_TO_UNVERIFIED, /* any other key at a plain host, which has no authorization records */
-    HM_TO_UNKNOWN,    /* has no authorization record */
+    /* Any other key, as seen by a plain host, which has no authorization records. */
+    HM_TO_UNVERIFIED,
+    HM_TO_UNKNOWN, /* has no authorization record */
     HM_TO_REVOKED,
     HM_TO_IMPOSTOR, /* uses an id that belongs to another key */
 };
@@ -81,12 +82,12 @@ enum hm_policy_quota {
 };
 
 struct hm_policy {
-    uint32_t senders; /* HM_FROM() of each class; 0: nobody */
+    uint32_t senders; /* permitted senders: HM_FROM() of each class; 0: nobody */
     enum hm_policy_transport transport;
     enum hm_policy_scope scope;
     const char *subject;   /* the field that must equal the sender's id; NULL: none */
     size_t subject_offset; /* offset of that field in struct hm_message */
-    uint32_t conditions;   /* enum hm_policy_condition */
+    uint32_t conditions;   /* flags of enum hm_policy_condition */
     bool when_fenced;      /* a fenced node accepts the message */
     enum hm_policy_rank receivers;
     uint32_t quotas; /* enum hm_policy_quota; 0: the receiver retains nothing for the message */

@@ -26,12 +26,12 @@ enum hm_subsystem_row {
 
 /* Bit sets of subsystems, indexed by HM_ROW_NAME, so that absent hooks cost no time. */
 struct hm_subsystem_sets {
-    uint64_t tick; /* subsystems that have this hook */
+    uint64_t tick; /* bit set of the subsystems that have this hook */
     uint64_t deadline;
     uint64_t pump;
     uint64_t settle;
     uint64_t phase[HM_PHASE_COUNT];
-    uint64_t needs[HM_NEEDS_COUNT]; /* subsystems whose needs are met */
+    uint64_t needs[HM_NEEDS_COUNT]; /* bit set of the subsystems whose needs are met */
     /* Subsystems that have something to do (hm_node_set_busy). Others are not called. */
     uint64_t busy;
 };

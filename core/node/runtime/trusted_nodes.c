@@ -12,7 +12,7 @@
 #include <string.h>
 
 #define TRUSTED_MAX  96u /* capacity of the message trusted_nodes */
-#define CONTROLS_MAX 64u /* maximum number of control nodes among those entries */
+#define CONTROLS_MAX 64u /* maximum number of control nodes in the trusted list */
 
 /* ---- files ---- */
 

@@ -7,7 +7,7 @@ struct hm_trust {
     struct hm_node_key key;
     struct hm_root_key root;   /* the private root key; all zero except on control nodes */
     struct hm_buf endorsement; /* message signed_endorsement, attached to joins; may be empty */
-    struct hm_node_with_key *nodes; /* the list; empty: none was received yet */
+    struct hm_node_with_key *nodes; /* the trusted nodes; empty: no list was received yet */
     uint32_t count;
     uint64_t cluster;
     struct hm_feed_position date; /* epoch and index of the last event that the list covers */
@@ -15,8 +15,8 @@ struct hm_trust {
     /* The configuration has role control, but the list does not allow the role. The node runs
      * without the role until it is allowed. */
     bool withholds_control;
-    hm_ms look_at;                  /* next periodic check; see member/trust_sync.c */
-    hm_ms request_at;               /* when to request the roles that are not allowed yet again */
+    hm_ms look_at;    /* next periodic check; see member/trust_sync.c */
+    hm_ms request_at; /* when to repeat the request for the roles that are not allowed yet */
     struct hm_feed_position wanted; /* the list is requested until it reaches this date */
     uint32_t requests_left; /* remaining requests; limited because any host can emit the event */
 };

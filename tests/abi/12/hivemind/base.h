@@ -316,7 +316,7 @@ const char *hm_time_format(uint64_t wall_ms, char text[HM_TIME_TEXT_BYTES]);
 
 /* Geographic coordinates. */
 struct hm_location {
-    double latitude; /* degrees */
+    double latitude; /* in degrees */
     double longitude;
 };
 

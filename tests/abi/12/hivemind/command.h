@@ -57,7 +57,7 @@ struct hm_commands {
     const char *help;                         /* one line, for the list of `hivemind --help` */
     const char *doc;                          /* for `hivemind ROLE --help`; NULL: `help` */
     const struct hm_cli_command *const *list; /* NULL-terminated; NULL: the module has no group */
-    const char *name;                         /* of the group; NULL: the module's name */
+    const char *name;                         /* name of the group; NULL: the module's name */
     const struct hm_cli_completion *completions; /* may be NULL */
     /* Commands of the form `hivemind COMMAND`, with names of one word. NULL-terminated, or NULL. */
     const struct hm_cli_command *const *top_level;

@@ -55,7 +55,7 @@ struct hm_conf_key {
     const char *one_of;                 /* keys with the same group are mutually exclusive */
     const char *needs;                  /* the module that is missing; set by hm_conf_compose */
     bool required;                      /* for a list: not empty; with one_of: one of the group */
-    bool live;                          /* can change on reload, without a restart */
+    bool live;                          /* the key can change on reload, without a restart */
     /* For a PATH at the top of a module's section: the file contains a secret. `hivemind doctor`
      * and `hivemind check-config` verify its owner and mode. */
     bool is_secret_file;
@@ -106,9 +106,9 @@ struct hm_conf_node {
     const struct hm_conf_key *key;       /* its row in the schema; NULL for the root */
     const struct hm_conf_schema *schema; /* for a map; otherwise NULL */
     const char *name;                    /* key in a map or table; NULL for list items */
-    enum hm_conf_shape shape;            /* ONE: a scalar or a map */
-    struct hm_conf_origin origin;        /* line 0: a default */
-    uint32_t document;                   /* 1-based number of the last file that set it */
+    enum hm_conf_shape shape;            /* HM_CONF_ONE for a scalar or a map */
+    struct hm_conf_origin origin; /* where the value was set; line 0: the value is a default */
+    uint32_t document;            /* 1-based number of the last file that set it */
     bool broken; /* invalid and already reported; hm_conf_finish removes the node, or empties it if
                     it is a list, table or map within a map */
 

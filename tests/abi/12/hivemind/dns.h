@@ -60,10 +60,11 @@ struct hm_dns_exchange {
     bool edns;
     bool verified; /* the address is not spoofed: the client uses TCP or a valid cookie */
     /* ---- the answer ---- */
-    uint16_t rcode;                 /* query: nonzero if already rejected; a filter may change it */
-    uint32_t records;               /* answer: number of records in the answer section */
-    uint32_t size;                  /* answer: size of the message in bytes */
-    enum hm_dns_filter_action next; /* answer: decision of the previous filters */
+    /* In `query`: nonzero if the query is already rejected; a filter may change the value. */
+    uint16_t rcode;
+    uint32_t records;               /* in `answer`: number of records in the answer section */
+    uint32_t size;                  /* in `answer`: size of the message in bytes */
+    enum hm_dns_filter_action next; /* in `answer`: decision of the previous filters */
     /* For HM_DNS_REPLY: data of one record of the requested type and class. The memory must stay
      * valid until the answer is sent. */
     struct hm_bytes record;
@@ -71,7 +72,8 @@ struct hm_dns_exchange {
     /* EDNS options of the answer, written by hm_dns_reply_option. */
     uint16_t reply_options_size;
     uint8_t reply_options[HM_DNS_REPLY_OPTIONS_MAX];
-    struct hm_bytes sent; /* sent: the answer, before it is signed (TSIG); empty: none was sent */
+    /* In `sent`: the answer before it is signed (TSIG); empty: no answer was sent. */
+    struct hm_bytes sent;
     /* The client is a secondary: the zone's setting `transfer` permits it to transfer the zone, and
      * it asks for the zone or its SOA record. */
     bool secondary;
@@ -90,7 +92,7 @@ enum hm_dns_section {
 
 /* A record of class IN. Names are in wire form, without compression. */
 struct hm_dns_backend_record {
-    struct hm_bytes owner; /* empty: the name that is looked up */
+    struct hm_bytes owner; /* owner name; empty: the name that is looked up */
     uint16_t type;
     uint32_t ttl_s;       /* below 2^31 */
     struct hm_bytes data; /* the RDATA; at most 65,535 bytes */
@@ -151,7 +153,7 @@ struct hm_dns_filter_environment {
 
 /* A filter. Hooks that it does not need are NULL. */
 struct hm_dns_filter {
-    uint32_t abi; /* HM_DNS_FILTER_ABI */
+    uint32_t abi; /* must be HM_DNS_FILTER_ABI */
     const char *name;
     const struct hm_conf_schema *schema; /* schema of its settings */
     size_t state_size;                   /* size of `state` in bytes; it is zeroed before `init` */

@@ -18,7 +18,7 @@ extern "C" {
 
 #define HM_ZONE_SETTINGS_TAG     204u /* identifies the format of the stored settings */
 #define HM_ZONE_NAMESERVERS_MAX  64u
-#define HM_ZONE_ADDRESSES_MAX    16u /* per name server or DNS node */
+#define HM_ZONE_ADDRESSES_MAX    16u /* maximum addresses per name server or DNS node */
 #define HM_ZONE_PREFIXES_MAX     64u
 #define HM_ZONE_VHOSTS_ALLOW_MAX 64u
 
@@ -78,7 +78,7 @@ static inline bool hm_dns_zone_has_dnssec(const struct hm_module_ctx *ctx, const
 /* Keys: "ZONE NAME", followed by HM_DNS_STATIC_FILE for the records from a configuration file. */
 #define HM_DNS_SCOPE_RECORDS    "dns.zone_records"
 #define HM_DNS_STATIC_FILE      " file"
-#define HM_DNS_STATIC_TYPES_MAX 32u /* limit for one name */
+#define HM_DNS_STATIC_TYPES_MAX 32u /* maximum record types for one name */
 
 /* clang-format off */
 HM_CODEC_MESSAGE(dns_stored_set, "An RRset: all records of one type at one name",

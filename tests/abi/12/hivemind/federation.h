@@ -79,7 +79,7 @@ static inline bool hm_federation_blocks(const struct hm_federation_summary *summ
  * because the CA may query any data center, and publishes the responses that it receives. */
 
 #define HM_CHALLENGES_SCOPE_SUFFIX ".challenges"
-#define HM_CHALLENGES_MAX          256u /* per record */
+#define HM_CHALLENGES_MAX          256u /* maximum challenges in one record */
 
 /* clang-format off */
 HM_CODEC_MESSAGE(acme_challenge, "The response to an ACME challenge (RFC 8555, section 8)",

@@ -43,7 +43,7 @@ struct hm_module_ctx;
 struct hm_module_member {
     struct hm_id id;
     struct hm_name name; /* unique, ignoring case */
-    struct hm_addr addr; /* UDP and TCP */
+    struct hm_addr addr; /* address for both UDP and TCP */
     const struct hm_name *roles;
     uint32_t role_count;
 };
@@ -64,7 +64,7 @@ struct hm_module_event {
     uint64_t index;                        /* increases with every event, across all kinds */
     uint64_t time_ms;                      /* Unix milliseconds; never decreases */
     const struct hm_module_member *member; /* NULL if the event is not about a member */
-    struct hm_bytes name;                  /* HM_EVENT_USER */
+    struct hm_bytes name;                  /* for HM_EVENT_USER: the name of the event */
     struct hm_bytes data;
 };
 
@@ -113,7 +113,7 @@ enum hm_request_senders {
 
 /* The privilege that a request type requires of a sender in this cluster. */
 enum hm_request_access {
-    HM_ACCESS_ANY = 1, /* none; the handler may apply its own rules */
+    HM_ACCESS_ANY = 1, /* no access check; the handler may apply its own rules */
     HM_ACCESS_COMMAND, /* the node calls hm_module_may_command before the handler */
 };
 
@@ -122,7 +122,7 @@ enum hm_request_access {
 struct hm_request_type {
     uint32_t number;  /* unique within the table */
     const char *name; /* for error messages; NULL ends the table */
-    uint32_t senders; /* enum hm_request_senders */
+    uint32_t senders; /* permitted senders: enum hm_request_senders */
     enum hm_request_access access;
 };
 
@@ -134,7 +134,7 @@ struct hm_outgoing_request {
     struct hm_id node; /* target node; none: any node with the role, preferably this node */
     uint32_t number;   /* message number, defined by the role */
     struct hm_bytes body;
-    uint32_t timeout_ms; /* 0: 5 s */
+    uint32_t timeout_ms; /* reply timeout; 0: 5 s */
 };
 
 /* An incoming request to a role. */
@@ -143,7 +143,7 @@ struct hm_role_request {
     const char *role;
     uint32_t number;
     struct hm_bytes body; /* not trusted; valid during the call, as is `role` */
-    uint64_t token;       /* for hm_module_reply */
+    uint64_t token;       /* identifies the request in hm_module_reply */
     /* A CLI command that root or the node's user runs, and not another user of the socket. */
     bool is_privileged;
     bool is_federated; /* sent by another cluster with hm_module_request_cluster */
@@ -161,7 +161,7 @@ struct hm_reply {
 
 /* Every hook may be NULL. */
 struct hm_module {
-    uint32_t abi; /* HM_MODULE_ABI */
+    uint32_t abi; /* must be HM_MODULE_ABI */
     enum hm_module_kind kind;
     const char *name;         /* also the name of its file: NAME.so */
     const char *const *roles; /* its roles, NULL-terminated; NULL: none */
@@ -325,12 +325,14 @@ uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx);
 struct hm_module_instance {
     const struct hm_name *service;
     const struct hm_name *host;
-    const struct hm_addr *addr; /* with the port */
+    const struct hm_addr *addr; /* address and port of the instance */
     uint32_t weight;
-    bool served;        /* not drained, and has passed its health check once, if any */
-    bool healthy;       /* passing or unchecked; use others only if no served one is healthy */
+    bool served; /* not drained, and has passed its health check once, if any */
+    /* The health check passes, or there is none; use unhealthy instances only if no served
+     * instance is healthy. */
+    bool healthy;
     bool suspect;       /* its host may have failed: use only as a last resort */
-    const char *reason; /* why it is not served, another remark, or "" */
+    const char *reason; /* why the instance is not served, another remark, or "" */
     const struct hm_name *tags;
     uint32_t tag_count;
 };
@@ -433,7 +435,7 @@ struct hm_module_record {
     struct hm_name scope;
     struct hm_bytes key;
     struct hm_bytes value;
-    uint64_t index; /* index of its last change */
+    uint64_t index; /* index of the event that last changed the record */
 };
 
 /* Returns the records that this node has. With HM_FEEDS_STATE, the set is complete. */
@@ -588,7 +590,8 @@ struct hm_module_io {
      * pending I/O after every callback. */
     struct hm_module_watch *(*watch)(void *context, int fd, int events,
                                      void (*ready)(void *user, int events), void *user);
-    void (*rewatch)(struct hm_module_watch *watch, int events); /* 0: pause */
+    /* Changes the watched events; `events` 0 pauses the watch. */
+    void (*rewatch)(struct hm_module_watch *watch, int events);
     void (*unwatch)(struct hm_module_watch *watch);
     /* Socket handover: keeps sockets open across a restart of the node, so that no incoming data is
      * lost. The next four functions are NULL if the adapter does not support handover.
@@ -634,7 +637,7 @@ struct hm_module_runner;
 
 struct hm_module_variable {
     const char *name;
-    struct hm_bytes value; /* ends at the first 0 byte */
+    struct hm_bytes value; /* the value is truncated at the first NUL byte */
 };
 
 struct hm_module_command {

@@ -134,7 +134,7 @@ struct hm_metric_histogram {
     const uint64_t *bounds; /* upper bounds of the buckets, ascending */
     const uint64_t *counts; /* bound_count + 1 entries; the last is the overflow bucket */
     uint32_t bound_count;
-    uint64_t sum; /* of all values */
+    uint64_t sum; /* sum of all values */
 };
 
 #ifdef __cplusplus
