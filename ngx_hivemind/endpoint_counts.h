@@ -15,10 +15,11 @@
 #define HM_DATASET_DELAYS      16384u
 
 struct hm_endpoint_count {
-    uint64_t key; /* hash of service and address; 0: free; 1: being changed */
+    /* Hash of service and address; 0: the slot is free; 1: the slot is being changed. */
+    uint64_t key;
     struct hm_name service;
     struct hm_addr addr;
-    uint64_t used_at; /* hm_ms */
+    uint64_t used_at; /* time of the last use, as hm_ms */
     uint64_t requests;
     uint64_t errors;
     uint64_t time_ms; /* response times of all requests, summed up */

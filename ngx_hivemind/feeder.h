@@ -16,17 +16,19 @@ struct hm_feeder_config {
     const char *data; /* data directory of the node */
     int lock;         /* data directory lock (hm_disk_lock); the feeder takes ownership */
     const struct hm_key *key;
-    const struct hm_token *token; /* see struct hm_node_config */
+    const struct hm_token *token; /* the join token; see struct hm_node_config */
     const char *token_file;
-    const char *const *join; /* "HOST" or "HOST:PORT" */
+    const char *const *join; /* addresses to join, each "HOST" or "HOST:PORT" */
     size_t join_count;
-    struct hm_addr advertise; /* none: the node determines its address */
-    int udp, tcp;             /* bound to one address, `tcp` listening; taken over by the feeder */
-    int control; /* descriptor of hm_control_listen, taken over by the feeder; -1: none */
-    struct hm_endpoint_counts *counts; /* for the figures of routers; or NULL */
+    struct hm_addr advertise; /* address to advertise; if unset, the node determines its address */
+    /* Sockets bound to the same address, with `tcp` listening; the feeder takes ownership. */
+    int udp, tcp;
+    int control; /* descriptor from hm_control_listen; the feeder takes ownership; -1: none */
+    struct hm_endpoint_counts *counts; /* endpoint statistics for routers; may be NULL */
     bool hidden;                       /* exclude this nginx from DNS answers for sites */
     bool certificates;                 /* a server uses the cluster's certificates */
-    struct hm_bytes local_items;       /* see local_config.h */
+    /* The local configuration items that this node publishes (local_config.h). */
+    struct hm_bytes local_items;
 };
 
 /* Functions that the feeder calls, from callbacks of the loop only. */

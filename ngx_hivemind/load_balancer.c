@@ -22,7 +22,8 @@ struct choice {
     const struct hm_balance_tries *tries;
     struct hm_balance_service *known;
     hm_ms now;
-    enum { ALIVE, BROKE, REFUSES, SILENT } worst; /* which endpoints may be chosen */
+    /* The worst state that a chosen endpoint may have. */
+    enum { ALIVE, BROKE, REFUSES, SILENT } worst;
     /* The result. */
     struct hm_table_endpoint endpoint;
     bool others; /* another endpoint is not marked down */
@@ -462,7 +463,7 @@ bool hm_balance_wakes(struct hm_balance *balance, const struct hm_table *table,
     tries->tests = hm_balance_has_more(balance, table, target, tries, now);
     struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
     if (tries->tests) {
-        service->tested_at = now; /* the others wait for the outcome */
+        service->tested_at = now; /* the other requests wait for the outcome of this test */
     } else if (service->lost_at == 0) {
         service->lost_at = now;
     }

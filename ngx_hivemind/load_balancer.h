@@ -64,7 +64,7 @@ struct hm_balance_target {
     struct hm_name service;
     uint32_t site;      /* only endpoints that serve this virtual host (hm_route_site); 0: all */
     uint32_t max_fails; /* failures after which an endpoint is marked down; 0: never */
-    hm_ms fail_timeout; /* how long it stays down before one request retries it */
+    hm_ms fail_timeout; /* how long an endpoint stays marked down before one request retries it */
     hm_ms wait_ms;      /* how long requests wait after the last endpoint is lost */
     uint64_t cookie;    /* hm_balance_cookie of the sticky endpoint; 0: none */
     struct hm_router router;
@@ -79,10 +79,10 @@ uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint);
 
 /* The current catalog state of a previously chosen endpoint, from best to worst. */
 enum hm_balance_standing {
-    HM_BALANCE_GOOD,    /* includes draining endpoints and suspected hosts */
-    HM_BALANCE_FAILING, /* its check fails, or nothing listens on its port */
-    HM_BALANCE_BRAKED,  /* its host failed; only the removal brake retains it */
-    HM_BALANCE_GONE,    /* no longer part of the service or the target's site */
+    HM_BALANCE_GOOD, /* the endpoint is usable; includes draining endpoints and suspected hosts */
+    HM_BALANCE_FAILING, /* the endpoint's check fails, or nothing listens on its port */
+    HM_BALANCE_BRAKED, /* the endpoint's host failed; only the removal brake retains the endpoint */
+    HM_BALANCE_GONE,   /* the endpoint no longer belongs to the service or to the target's site */
 };
 
 enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
@@ -91,7 +91,8 @@ enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
 
 /* The attempts of one request. Zero-initialize at the start of the request. */
 struct hm_balance_tries {
-    struct hm_addr tried[HM_BALANCE_TRIES]; /* the last one is in flight until hm_balance_ended */
+    /* Endpoints tried so far; the last entry is in flight until hm_balance_ended. */
+    struct hm_addr tried[HM_BALANCE_TRIES];
     uint32_t count;
     uint64_t hash;    /* route key hash of the service */
     uint64_t service; /* equals `hash`, unless only some endpoints serve the site */

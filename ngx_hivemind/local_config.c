@@ -7,7 +7,7 @@
 
 #define WRITE_MS        10000u /* timeout of a write, and the interval between attempts */
 #define DIFFERENCES_MAX 32u
-#define ITEMS_MAX       1024u /* in one comparison */
+#define ITEMS_MAX       1024u /* maximum number of items in one comparison */
 
 void hm_local_config_publish(struct hm_module_ctx *ctx, struct hm_bytes items, hm_ms *retry_at)
 {
@@ -24,14 +24,15 @@ void hm_local_config_publish(struct hm_module_ctx *ctx, struct hm_bytes items, h
 
 /* An item that at least one node of the compared group has. */
 struct expected_item {
-    struct hm_local_item item; /* item of the first such node */
+    struct hm_local_item item; /* the item as the first node that has it publishes it */
     struct hm_bytes node;
     size_t seen_by; /* number of the last node that has the item */
 };
 
 struct comparison {
     const struct hm_module_ctx *ctx;
-    bool serves_sites; /* selects the group */
+    /* true: compare the nodes that serve sites; false: compare the other nodes. */
+    bool serves_sites;
     struct expected_item *expected;
     size_t count;
     struct hm_index by_description;

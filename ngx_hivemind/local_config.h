@@ -10,8 +10,9 @@
 
 #include <hivemind/records.h>
 
-#define HM_LOCAL_CONFIG_SCOPE     "nginx.local_config"
-#define HM_LOCAL_CONFIG_BYTES_MAX 16384u /* further items are not published */
+#define HM_LOCAL_CONFIG_SCOPE "nginx.local_config"
+/* Maximum size of a node's items; further items are not published. */
+#define HM_LOCAL_CONFIG_BYTES_MAX 16384u
 
 /* The request to role nginx that compares the nodes, numbered apart from the requests about
  * certificates. Returns a JSON list. Each entry has the `node` that differs, the `item` with its

@@ -35,18 +35,19 @@ struct ngx_hivemind_conf {
     struct hm_name name;
     struct ngx_hivemind_user user;
 
-    struct hm_key key;     /* in the master and the node's process only */
-    struct hm_token token; /* wiped together with `key` */
+    struct hm_key key; /* the cluster key; present only in the master and in the node's process */
+    struct hm_token token; /* the join token; wiped together with `key` */
     bool has_token;
-    uid_t key_owner;        /* owner of the key file */
-    uint64_t loop_key[2];   /* derived from `key` for ngx_http_hivemind_mark; known to workers */
-    ngx_flag_t sites;       /* site names resolve to this nginx */
-    bool has_sites;         /* an upstream has hivemind vhost=.. */
-    bool has_certificates;  /* a server uses the cluster's certificates */
-    ngx_ssl_t *backend_tls; /* for services with backend-https; NULL without an `http` block */
-    ngx_str_t local_items;  /* the value of this node's record (local_config.h) */
+    uid_t key_owner;       /* owner of the key file */
+    uint64_t loop_key[2];  /* derived from `key` for ngx_http_hivemind_mark; known to workers */
+    ngx_flag_t sites;      /* site names resolve to this nginx */
+    bool has_sites;        /* an upstream has hivemind vhost=.. */
+    bool has_certificates; /* a server uses the cluster's certificates */
+    /* TLS context for services with backend-https; NULL without an `http` block. */
+    ngx_ssl_t *backend_tls;
+    ngx_str_t local_items; /* the value of this node's record (local_config.h) */
     bool has_control;
-    int made; /* the new control socket, until the cycle has started; or -1 */
+    int made; /* descriptor of the new control socket, until the cycle has started; -1: none */
 
     /* The first directive outside the block that needs it. */
     u_char *used_file;
@@ -104,8 +105,10 @@ HM_MUST_USE enum hm_status ngx_hivemind_read_table(const struct ngx_hivemind_con
 /* ---- the node's process ---- */
 
 /* Channel commands from the master to the node, in addition to nginx's own. */
-#define NGX_HIVEMIND_LOG   100 /* a log file was reopened; `slot` is its index in the list */
-#define NGX_HIVEMIND_LEAVE 101 /* the new configuration has no `hivemind { }` */
+#define NGX_HIVEMIND_LOG 100 /* a log file was reopened; `slot` is its index in the list */
+#define NGX_HIVEMIND_LEAVE                                                \
+    101 /* leave the cluster: the new configuration has no `hivemind { }` \
+         */
 
 /* Called by init_module. Arranges for the master to start the node together with the workers. */
 void ngx_hivemind_begin(struct ngx_hivemind_conf *conf);

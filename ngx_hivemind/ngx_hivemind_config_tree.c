@@ -6,7 +6,7 @@
 #include <glob.h>
 
 #define FILE_BYTES_MAX (64u << 20)
-#define DEPTH_MAX      32 /* depth of blocks and included files together */
+#define DEPTH_MAX      32 /* maximum nesting depth of blocks and included files together */
 
 /* The read position in one file. */
 struct parser {
@@ -14,7 +14,7 @@ struct parser {
     ngx_pool_t *pool;
     const char *wanted_block;
     const char *file;
-    const char *at; /* NUL-terminated */
+    const char *at; /* the unparsed rest of the file, NUL-terminated */
     ngx_uint_t line;
     unsigned depth;
 };

@@ -8,11 +8,11 @@
 
 struct ngx_hivemind_directive {
     const char **words; /* the name, then the arguments, without quotation marks */
-    size_t word_count;  /* at least 1 */
+    size_t word_count;  /* number of `words`; at least 1 */
     const char *file;
     ngx_uint_t line;
     struct ngx_hivemind_directive *children; /* the first directive in the block, or NULL */
-    struct ngx_hivemind_directive *next;     /* in the same block, or NULL */
+    struct ngx_hivemind_directive *next;     /* the next directive in the same block, or NULL */
 };
 
 #define EACH_DIRECTIVE(first, item) \

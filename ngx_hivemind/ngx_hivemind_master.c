@@ -20,7 +20,8 @@
 #include <sys/syscall.h>
 
 static struct ngx_hivemind_conf *current; /* configuration of the running cycle; NULL: no node */
-static char *title;   /* allocated, since nginx may unload the module before the node ends */
+/* The process title; allocated, since nginx may unload the module before the node ends. */
+static char *title;
 static bool due;      /* workers were forked since the last check */
 static bool starting; /* the next fork is for a node */
 
@@ -192,7 +193,7 @@ void ngx_hivemind_end(struct ngx_hivemind_conf *conf)
     ngx_channel_t leave = {.command = NGX_HIVEMIND_LEAVE, .fd = -1};
     ngx_process_t *node = find_node();
     if (node) {
-        node->respawn = 0; /* the module's code may be gone by then */
+        node->respawn = 0; /* the module's code may be unloaded by the time the node exits */
         ngx_write_channel(node->channel[0], &leave, sizeof leave, conf->cycle->log);
     }
     (void)signal(SIGCONT, SIG_DFL);

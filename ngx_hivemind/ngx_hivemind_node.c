@@ -31,21 +31,23 @@
 static struct node {
     uv_loop_t loop;
     uv_signal_t signals[3];
-    struct hm_watch *channel; /* commands of nginx's master */
+    struct hm_watch *channel; /* receives commands from nginx's master */
     struct hm_timer *start;
-    struct hm_writer writer; /* `table` is NULL until this process is the writer */
+    /* Writer of the routing table; its `table` is NULL until this process is the writer. */
+    struct hm_writer writer;
     struct hm_table_file file;
-    struct hm_writer certificates; /* the same, for the certificate table */
+    /* Writer of the certificate table; its `table` is NULL until this process is the writer. */
+    struct hm_writer certificates;
     struct hm_table_file certificates_file;
     struct hm_timer *file_retry;
-    uv_work_t work;             /* writes the files */
+    uv_work_t work;             /* background job that writes the table files */
     bool writes;                /* `work` is running */
     enum hm_status file_status; /* status of the last write; after a failure it is tried again */
     int file_error;
     const struct hm_table_file *failed_file;
     struct hm_feeder *feeder;
     bool broken;
-    struct hm_timer *leave; /* NULL until nginx tells the node to leave */
+    struct hm_timer *leave; /* timer for leaving the cluster; NULL until nginx requests that */
     bool impatient;
     hm_ms waiting_since; /* start of the wait for the previous process; 0: not waiting */
     hm_ms followed_at;
@@ -119,7 +121,8 @@ static void read_command(ngx_channel_t *out, int *fd)
 {
     union {
         struct cmsghdr head;
-        char writer[CMSG_SPACE(sizeof(struct ucred))]; /* comes first */
+        /* The sender's credentials precede any descriptor. */
+        char writer[CMSG_SPACE(sizeof(struct ucred))];
         char all[CMSG_SPACE(sizeof(struct ucred)) + CMSG_SPACE(sizeof(int))];
     } control;
     struct ucred writer = {0};
@@ -200,7 +203,7 @@ static void on_written(uv_work_t *, int)
 static void write_files(void)
 {
     if (node.writes) {
-        return; /* on_written continues */
+        return; /* on_written starts the next write */
     }
     /* The daemon's systemd unit creates this marker before it drains the machine for shutdown.
      * Do not persist that drain: without a quorum, the next nginx would never learn that it has
@@ -212,7 +215,8 @@ static void write_files(void)
     }
     hm_table_file_collect(&node.file, &node.writer);
     if (node.certificates.changes.size || !node.certificates_file.writing) {
-        hm_table_file_close(&node.certificates_file); /* a new file, without removed keys */
+        /* Start a new file, so that removed keys do not stay on disk. */
+        hm_table_file_close(&node.certificates_file);
         hm_table_file_collect(&node.certificates_file, &node.certificates);
     }
     node.writes = uv_queue_work(&node.loop, &node.work, on_write, on_written) == 0;
@@ -476,7 +480,7 @@ void ngx_hivemind_run(struct ngx_hivemind_conf *conf)
     ngx_setproctitle("hivemind node");
     ngx_hivemind_keep_sockets(conf, true);
     (void)close_range(STDERR_FILENO + 1, ~0u,
-                      CLOSE_RANGE_CLOEXEC); /* do not leak them to child processes */
+                      CLOSE_RANGE_CLOEXEC); /* do not leak descriptors to child processes */
     for (ngx_int_t i = 0; i < ngx_last_process; i++) {
         if (i != ngx_process_slot && ngx_processes[i].pid != -1 &&
             ngx_processes[i].channel[0] > 0) {

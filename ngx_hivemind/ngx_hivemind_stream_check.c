@@ -13,7 +13,7 @@
 
 /* Beyond these limits, the value of a variable counts as unknown. */
 #define EXPANSION_DEPTH_MAX 16
-#define EXPANSIONS_MAX      100000 /* limit for one server */
+#define EXPANSIONS_MAX      100000 /* maximum number of variable expansions for one server */
 
 /* Stands for text that is known only at run time. A target with this text is a pattern for
  * fnmatch(3). */
@@ -23,18 +23,18 @@
 
 /* A socket whose connections arrive at an HTTP server of this nginx. */
 struct listener {
-    const char *text;    /* as in a `listen` directive */
-    struct hm_addr addr; /* none for a Unix socket */
+    const char *text;    /* the address as written in a `listen` directive */
+    struct hm_addr addr; /* unset for a Unix socket */
     int type;            /* SOCK_STREAM or SOCK_DGRAM */
     bool is_dual_stack;
 };
 
 struct search {
     ngx_pool_t *pool;
-    const struct ngx_hivemind_directive *stream; /* the first directive in the block */
+    const struct ngx_hivemind_directive *stream; /* the first directive in the `stream` block */
     ngx_array_t listeners;                       /* array of struct listener */
     const struct ngx_hivemind_directive *server; /* the server that is being checked */
-    size_t expansions;                           /* so far, for this server */
+    size_t expansions;                           /* variable expansions so far for this server */
 };
 
 static bool is_named(const struct ngx_hivemind_directive *directive, const char *name)
@@ -128,7 +128,8 @@ static bool uses_socket_type(const struct ngx_hivemind_directive *server, int ty
 
 static bool accepts_address(const struct listener *listener, struct hm_addr target)
 {
-    bool is_unspecified = hm_addr_is_wildcard(&target); /* Linux connects to loopback */
+    /* Linux connects a wildcard address to loopback. */
+    bool is_unspecified = hm_addr_is_wildcard(&target);
     if (!hm_addr_is_wildcard(&listener->addr)) {
         return is_unspecified ? hm_addr_is_loopback(&listener->addr)
                               : hm_addr_same_ip(&listener->addr, &target);
@@ -223,7 +224,7 @@ static const struct listener *match_target(const struct search *search, const ch
 /* The first variable in a text. */
 struct reference {
     struct hm_bytes before;
-    struct hm_bytes name; /* without the dollar sign and braces */
+    struct hm_bytes name; /* the variable's name, without the dollar sign and braces */
     const char *after;
 };
 

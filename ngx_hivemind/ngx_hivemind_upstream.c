@@ -137,7 +137,7 @@ static ngx_int_t show_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_pe
 {
     static struct shown {
         struct hm_addr addr;
-        struct sockaddr_in6 socket; /* or a sockaddr_in */
+        struct sockaddr_in6 socket; /* large enough for a sockaddr_in, too */
         socklen_t socket_size;
         ngx_str_t name;
         char text[HM_ADDR_TEXT_BYTES];
@@ -175,7 +175,7 @@ void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer)
     peer->generation = 0;
     peer->questioned = false;
     if (watch.timer_set && watch.cancelable && peer->waits) {
-        ngx_del_timer(&watch); /* nginx ignores a change below 0.3 s */
+        ngx_del_timer(&watch); /* nginx ignores a timer change of less than 0.3 s */
     }
     if (!watch.timer_set) {
         watch.cancelable = !peer->waits;
@@ -194,7 +194,8 @@ enum hm_status ngx_hivemind_choose(struct ngx_hivemind_peer *peer, struct hm_tab
 {
     enum hm_status status = hm_balance_choose(&ngx_hivemind_balance, &ngx_hivemind_table,
                                               &peer->target, &peer->tries, ngx_current_msec, out);
-    peer->pc->name = peer->group; /* $upstream_addr without an endpoint, as with nginx's methods */
+    /* The value of $upstream_addr if there is no endpoint, as with nginx's own methods. */
+    peer->pc->name = peer->group;
     if (status != HM_OK) {
         return status;
     }
@@ -242,7 +243,8 @@ static bool is_silent(struct ngx_hivemind_peer *peer, ngx_connection_t *connecti
         (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPIDLE, &second, sizeof second);
         (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPINTVL, &second, sizeof second);
         (void)setsockopt(connection->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
-        connection->requests = NGX_MAX_INT32_VALUE; /* so "keepalive" does not keep it */
+        /* So that `keepalive` does not reuse the connection. */
+        connection->requests = NGX_MAX_INT32_VALUE;
     }
     return getsockopt(connection->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
            (info.tcpi_retransmits >= SILENT_RETRANSMITS || info.tcpi_probes >= SILENT_PROBES);
@@ -301,7 +303,7 @@ void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, 
     ngx_event_t *event = reads ? connection->read : connection->write;
     event->delayed = 0; /* otherwise nginx treats the timeout as the end of a rate limit delay */
     if (event->timer_set) {
-        ngx_del_timer(event); /* nginx ignores a change below 0.3 s */
+        ngx_del_timer(event); /* nginx ignores a timer change of less than 0.3 s */
     }
     ngx_add_timer(event, 0);
 }
@@ -325,8 +327,8 @@ static void watch_requests(ngx_event_t *event)
 ngx_int_t ngx_hivemind_init_worker(ngx_cycle_t *cycle)
 {
     static struct hm_balance_known own; /* fallback without shared memory */
-    static ngx_connection_t nobody = {.fd =
-                                          (ngx_socket_t)-1}; /* nginx expects one for every event */
+    /* nginx expects a connection for every event. */
+    static ngx_connection_t nobody = {.fd = (ngx_socket_t)-1};
     hm_balance_init(&ngx_hivemind_balance, ngx_hivemind_counts ? &ngx_hivemind_counts->known : &own,
                     (uint64_t)ngx_random() << 32 ^ (uint64_t)ngx_pid);
     ngx_queue_init(&under_way);

@@ -23,9 +23,12 @@ __attribute__((weak)) bool ngx_hivemind_may_connect(const ngx_connection_t *c,
 
 /* upstream { hivemind service=NAME; } or vhost=NAME */
 struct ngx_hivemind_upstream {
-    ngx_str_t name; /* may have variables; data NULL: the upstream has no such directive */
+    /* Service or virtual host name, which may have variables; data is NULL if the upstream has
+     * no such directive. */
+    ngx_str_t name;
     bool by_vhost;
-    bool closes; /* close=failing */
+    /* close=failing: close connections to endpoints that have failed or were deregistered. */
+    bool closes;
     ngx_uint_t max_fails;
     ngx_msec_t fail_timeout;
     ngx_msec_t wait;
@@ -66,10 +69,10 @@ struct ngx_hivemind_peer {
     uint64_t kind;      /* distinguishes reusable connections to the same endpoint */
     struct hm_balance_tries tries;
     bool under_way;
-    bool waits;                        /* waiting for an endpoint */
+    bool waits;                        /* the request is waiting for an endpoint */
     bool questioned;                   /* TCP keepalive probes are enabled */
     ngx_queue_t queue;                 /* link in the in-flight list */
-    ngx_msec_t since;                  /* when it was sent to the current endpoint */
+    ngx_msec_t since;                  /* when the request was sent to the current endpoint */
     enum hm_balance_standing standing; /* cached state of the current endpoint */
     uint64_t generation;               /* table generation of `standing` */
 };

@@ -10,7 +10,8 @@
 
 #define HEADER     "CDN-Loop"
 #define MARK_START "hivemind;round="
-#define MARK_BYTES (sizeof MARK_START "1;code=" + 16) /* including the NUL */
+/* Size of a loop detection mark, including the NUL. */
+#define MARK_BYTES (sizeof MARK_START "1;code=" + 16)
 
 bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text)
 {

@@ -84,7 +84,7 @@ static int choose_by_tls_name(ngx_ssl_conn_t *ssl, int *alert, void *arg)
     const char *text = arg ? NULL : SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
     ngx_str_t requested = {text ? ngx_strlen(text) : 0, (u_char *)text};
     u_char lower[HM_TABLE_VHOST_MAX];
-    if (arg) { /* from 1.29.2 on, where OpenSSL does not know the name yet */
+    if (arg) { /* nginx 1.29.2 and later pass the name here, because OpenSSL does not know it yet */
         requested = *(ngx_str_t *)arg;
     }
     if (c->ssl->handshaked || requested.len == 0 || requested.len > sizeof lower) {

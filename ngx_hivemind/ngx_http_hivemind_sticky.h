@@ -9,7 +9,7 @@
 
 /* The cookie for one request. */
 struct ngx_http_hivemind_cookie {
-    struct hm_sticky_cookie attributes; /* point into `setting` */
+    struct hm_sticky_cookie attributes; /* its strings point into `setting` */
     u_char setting[HM_TAG_BYTES_MAX];
     char name[2 * HM_NAME_MAX + 2];
 };

@@ -30,19 +30,23 @@ static struct session sessions[SESSIONS];
 struct upstream_conf {
     struct ngx_hivemind_upstream common;
     ngx_http_complex_value_t value;
-    bool balances;  /* false after the configuration was read: another method has replaced ours */
-    bool is_routed; /* by `router` */
+    /* False after the configuration was read if another balancing method has replaced this
+     * module's. */
+    bool balances;
+    bool is_routed; /* `router` selects the endpoints */
     struct hm_router router;
-    ngx_http_complex_value_t client; /* the location, if it has variables */
+    ngx_http_complex_value_t client; /* the client's location, if it has variables */
     struct hm_bytes sticky;      /* the parameter sticky=, which overrides the services' settings */
-    struct hm_bytes cookie_name; /* in `sticky`; may be empty */
+    struct hm_bytes cookie_name; /* points into `sticky`; may be empty */
     ngx_int_t cookie_header;     /* index of the variable $http_cookie */
-    ngx_msec_t websocket_timeout; /* 0: `proxy_read_timeout` applies */
+    /* Read timeout for WebSocket connections; 0: `proxy_read_timeout` applies. */
+    ngx_msec_t websocket_timeout;
 };
 
 /* State of one request. */
 struct request {
-    struct ngx_hivemind_peer peer; /* first, so that the pointers are interchangeable */
+    /* Must be the first field, so that the pointers are interchangeable. */
+    struct ngx_hivemind_peer peer;
     const struct upstream_conf *conf;
     ngx_http_request_t *r;
     const ngx_http_upstream_t *upstream; /* upstream of `r` */
@@ -100,7 +104,7 @@ static bool begin_wait(ngx_peer_connection_t *pc, struct request *request)
         (pc->connection = ngx_get_connection(NO_SOCKET, pc->log)) == NULL) {
         return false;
     }
-    if (ngx_hivemind_counts && !peer->tries.tests) { /* for the first time */
+    if (ngx_hivemind_counts && !peer->tries.tests) { /* count only the request's first wait */
         (void)__atomic_fetch_add(&ngx_hivemind_counts->waits, 1, __ATOMIC_RELAXED);
     }
     pc->connection->shared = 1;        /* there is nothing to close */
@@ -131,12 +135,12 @@ static void follow_path_route(struct request *request)
 static void look_for_endpoint(struct ngx_hivemind_peer *peer)
 {
     ngx_connection_t *connection = peer->pc->connection;
-    if (connection->write->timer_set) { /* of `proxy_connect_timeout` */
+    if (connection->write->timer_set) { /* the timer of `proxy_connect_timeout` */
         ngx_del_timer(connection->write);
     }
     struct hm_bytes host = {peer->value.data, peer->value.len};
     enum hm_status status = HM_OK;
-    if (peer->conf->by_vhost) { /* the site may have gone to another service */
+    if (peer->conf->by_vhost) { /* the site may have moved to another service */
         status = hm_balance_find_vhost(&ngx_hivemind_table, HM_ROUTE_VHOST, host,
                                        &peer->target.service, &peer->target.site);
         if (status == HM_OK) {
@@ -155,7 +159,7 @@ static void end_wait(ngx_peer_connection_t *pc, struct request *request)
     ngx_queue_remove(&request->peer.queue);
     request->peer.under_way = request->peer.waits = false;
     pc->tries = request->tries_left;
-    pc->start_time = ngx_current_msec; /* of `proxy_next_upstream_timeout` */
+    pc->start_time = ngx_current_msec; /* restart `proxy_next_upstream_timeout` */
 }
 
 /* Returns a hash that identifies the connections that this request may reuse. "keepalive" does
@@ -457,7 +461,7 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     }
     r->upstream->peer.data = request;
 #ifdef angie_version
-    r->upstream->peer.ctx = r; /* for its "keepalive" */
+    r->upstream->peer.ctx = r; /* Angie's `keepalive` needs the request here */
 #endif
     r->upstream->peer.get = loop == NGX_DECLINED ? get_nobody : get_peer;
     r->upstream->peer.free = free_peer;
@@ -665,7 +669,8 @@ static bool add_scores(ngx_http_request_t *r, struct hm_buf *text)
         if (upstream == NULL || !upstream->is_routed) {
             continue;
         }
-        (void)read_target(r, upstream, &target, &value); /* without a service: no instances */
+        /* Without a service, the list of instances stays empty. */
+        (void)read_target(r, upstream, &target, &value);
         if (ngx_http_arg(r, (u_char *)"client", 6, &value) == NGX_OK &&
             !read_location(&value, &target.router)) {
             return false;
@@ -673,7 +678,8 @@ static bool add_scores(ngx_http_request_t *r, struct hm_buf *text)
         balance->score_count = 0;
         (void)!hm_balance_has_more(balance, &ngx_hivemind_table, &target,
                                    &(struct hm_balance_tries){0}, ngx_current_msec);
-        text->size -= *before == ',' && before[1] ? 2 : 3; /* after the table, or within the list */
+        /* Reopen the JSON text: after the table, or within the list of upstreams. */
+        text->size -= *before == ',' && before[1] ? 2 : 3;
         hm_buf_printf(text, "%s{\"name\":\"%.*s\",\"instances\":[", before, (int)us->host.len,
                       us->host.data);
         hm_scores_json(balance->scores, balance->score_count, text);

@@ -12,7 +12,8 @@ struct upstream_conf {
 };
 
 struct session {
-    struct ngx_hivemind_peer peer; /* first, so that the pointers are interchangeable */
+    /* Must be the first field, so that the pointers are interchangeable. */
+    struct ngx_hivemind_peer peer;
     const ngx_stream_session_t *s;
 };
 

@@ -40,15 +40,17 @@
 struct hm_feeder {
     uv_loop_t *loop;
     struct hm_feeder_sink sink;
-    struct hm_address_monitor *roaming; /* NULL until it is open */
+    /* Watches for changes of this node's address; NULL until it is open. */
+    struct hm_address_monitor *roaming;
     struct hm_node_config node;
     struct hm_timer *show; /* due when the catalog has changed; batches the changes */
     struct hm_timer *late;
     const struct hm_module *modules[1];
     struct hm_buf line;
-    struct hm_endpoint_counts *counts; /* or NULL */
+    struct hm_endpoint_counts *counts; /* endpoint statistics; may be NULL */
     struct hm_https https;
-    struct hm_bytes local_items;    /* see local_config.h */
+    /* The local configuration items that this node publishes (local_config.h). */
+    struct hm_bytes local_items;
     hm_ms publish_at;               /* the earliest time for the next write of `local_items` */
     struct hm_route_builder follow; /* changes of the catalog that are not in the table yet */
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
@@ -56,7 +58,7 @@ struct hm_feeder {
     bool ready;        /* the catalog is complete */
     bool stopped;
     bool ending;        /* the process is about to exit */
-    void (*left)(void); /* called when it has left the cluster; or NULL */
+    void (*left)(void); /* called when the node has left the cluster; may be NULL */
 };
 
 /* The feeder, for the role's hooks, which get no pointer of the embedding program. There is one
@@ -456,5 +458,5 @@ void hm_feeder_stop(struct hm_feeder *feeder)
     if (!feeder->stopped) {
         hm_address_monitor_stop(feeder->roaming);
     }
-    hm_address_monitor_close(feeder->roaming); /* tells the cluster that the node stops */
+    hm_address_monitor_close(feeder->roaming); /* also notifies the cluster that the node stops */
 }

@@ -133,7 +133,7 @@ struct service {
     const struct hm_view *view;
     struct hm_draft draft;
     struct hm_rules_draft rules;
-    struct hm_name name; /* in the letter case of its first host */
+    struct hm_name name; /* the service's name, in the letter case that its first host uses */
     struct hm_arena arena;
     struct hm_index seen; /* table offsets of the site routes whose rules were added */
 };
@@ -341,7 +341,7 @@ void hm_route_builder_show(struct hm_route_builder *follow, struct hm_writer *wr
                 follow->keys[i]; /* copy: a site may append its service's key */
             if ((int)key.kind == kind &&
                 !show_route(follow, &key, writer, catalog, view, known, now)) {
-                add_key(&full, &key); /* no memory: tried again with the next change */
+                add_key(&full, &key); /* the table is full: retry with the next change */
             }
         }
     }

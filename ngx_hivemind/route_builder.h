@@ -9,7 +9,7 @@
 /* Tracks the routes that need an update, because the catalog changed or the table was full. A
  * zeroed struct is valid. */
 struct hm_route_builder {
-    struct hm_route_key *keys; /* without duplicates */
+    struct hm_route_key *keys; /* keys of the outdated routes, without duplicates */
     size_t count;
     struct hm_index by_key;
     bool all; /* every route may be outdated */

@@ -18,10 +18,10 @@ enum hm_figure { HM_DELAY_MS, HM_RESPONSE_MS, HM_DISTANCE_KM, HM_ERRORS, HM_FIGU
 
 /* The upstream's scoring parameters and the client's location. */
 struct hm_router {
-    const char *dataset; /* "": none */
+    const char *dataset; /* name of the router's dataset; "": none */
     double factors[HM_FIGURES];
-    struct hm_endpoint_counts *counts; /* NULL: there is no router */
-    bool is_located;                   /* false: use the location of nginx */
+    struct hm_endpoint_counts *counts; /* endpoint statistics; NULL: there is no router */
+    bool is_located; /* the client's location is known; false: use the location of nginx */
     struct hm_location client;
 };
 

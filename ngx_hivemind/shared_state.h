@@ -9,16 +9,16 @@
 /* The header of a cache entry for an endpoint or service. Entries are identified by hash, in a
  * set-associative LRU cache with HM_BALANCE_WAYS entries per set. */
 struct hm_balance_mark {
-    uint64_t who; /* the hash; 0: free */
+    uint64_t who; /* hash that identifies the slot's owner; 0: the slot is free */
     hm_ms used_at;
 };
 
 struct hm_balance_failures {
     struct hm_balance_mark mark; /* `used_at` is the time of the last failure */
-    hm_ms back_at;               /* when it returned to the catalog; earlier attempts are ignored */
-    uint32_t count;              /* failures since the last response */
-    bool silent;                 /* the last connection was neither accepted nor refused in time */
-    bool refused;                /* the last failure was a connection failure */
+    hm_ms back_at;  /* when the endpoint returned to the catalog; earlier attempts are ignored */
+    uint32_t count; /* failures since the last response */
+    bool silent;    /* the last connection was neither accepted nor refused in time */
+    bool refused;   /* the last failure was a connection failure */
 };
 
 struct hm_balance_service {

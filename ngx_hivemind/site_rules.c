@@ -116,7 +116,7 @@ void hm_rules_draft_fini(struct hm_rules_draft *draft)
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
                                    struct hm_bytes name, struct hm_site *site)
 {
-    uint64_t generation = hm_table_details(table).generation; /* before the table is read */
+    uint64_t generation = hm_table_details(table).generation; /* must be read before the table */
     if (name.size && site->generation == generation && site->kind == kind &&
         site->name_size == name.size && memcmp(site->name, name.data, name.size) == 0) {
         return site;
@@ -194,7 +194,7 @@ struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)
 struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,
                                struct hm_site *other)
 {
-    const char *rule = strstr(site->rules, REDIRECT); /* it is the last one */
+    const char *rule = strstr(site->rules, REDIRECT); /* a redirect is always the last rule */
     struct hm_bytes target = hm_bytes_of_text(rule ? rule + strlen(REDIRECT) : "");
     bool leads = rule && hm_site_find(table, HM_ROUTE_VHOST, target, other)->status == HM_OK &&
                  hm_name_equal(&other->service, &site->service) && !strstr(other->rules, REDIRECT);

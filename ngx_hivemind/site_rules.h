@@ -21,13 +21,13 @@
 /* Accumulates one site's rules from the instances of a service. Zero-initialize and set `site`. */
 struct hm_rules_draft {
     const struct hm_service *last; /* the last service added, to skip its other addresses */
-    struct hm_bytes site;          /* empty: all sites of the service */
-    bool is_claimed;               /* an instance claims the site */
-    bool has_audience;             /* a claiming instance has an allow= tag */
-    bool is_opened;                /* one of those tags is allow=any */
+    struct hm_bytes site;   /* the site that the rules are for; empty: all sites of the service */
+    bool is_claimed;        /* an instance claims the site */
+    bool has_audience;      /* a claiming instance has an allow= tag */
+    bool is_opened;         /* one of the allow= tags is allow=any */
     bool is_served;         /* an instance serves the site directly, so it is not redirected */
     struct hm_bytes target; /* redirect target of the first redirecting instance; borrowed */
-    bool target_works;      /* that instance receives requests, so it takes precedence */
+    bool target_works;      /* the instance of `target` receives requests, so it takes precedence */
     uint64_t history;       /* hash of the history of the records, which changes at a recovery */
     struct hm_site_settings settings;
     struct hm_buf text;
@@ -59,7 +59,7 @@ struct hm_site {
      * fields are empty then. */
     enum hm_status status;
     struct hm_name service;
-    uint32_t number; /* hm_route_site */
+    uint32_t number; /* the site's id from hm_route_site */
     char rules[HM_SITE_RULES_BYTES];
     /* The cache key. */
     enum hm_route_kind kind;

@@ -15,8 +15,8 @@
 #include <sys/types.h>
 
 struct hm_table {
-    int fd;           /* passed to the next writer process */
-    uint8_t *map;     /* NULL when closed */
+    int fd;           /* descriptor of the shared memory; passed to the next writer process */
+    uint8_t *map;     /* the mapped memory; NULL when the table is closed */
     size_t map_bytes; /* reserved address space; the memory behind it grows */
 };
 

@@ -18,7 +18,7 @@
 /* The file is rewritten when the changes are larger than the table and this. */
 #define CHANGES_BYTES_MIN (1u << 20)
 #define CHUNK_BYTES       (1u << 18)
-#define CHUNK_BYTES_MAX   (1u << 28) /* the largest route that is read */
+#define CHUNK_BYTES_MAX   (1u << 28) /* maximum size of one read, and thus of one route */
 
 static enum hm_status status_of_errno(void)
 {
@@ -117,7 +117,7 @@ static enum hm_status read_on(struct hm_table_file *file, struct hm_writer *writ
         size_t used = status == HM_OK && chunk.size ? load_routes(hm_buf_view(&chunk), writer) : 0;
         file->read_bytes += used;
         if (used == 0 && chunk.size == most && most < CHUNK_BYTES_MAX) {
-            most *= 2; /* the next route is larger */
+            most *= 2; /* the next route is larger than the chunk */
         } else if (used == 0) {
             status = status == HM_OK && chunk.size > 0 ? HM_DAMAGED : status;
             break;
@@ -178,7 +178,7 @@ static void copy_table(struct hm_table_file *file, const struct hm_table *table)
     struct hm_route route;
     uint64_t cursor = 0;
     bool begun = hm_table_begin(table, &reading);
-    hm_buf_clear(&file->whole); /* the last write may have failed before it */
+    hm_buf_clear(&file->whole); /* the last write may have failed before it consumed `whole` */
     hm_buf_append(&file->whole, MAGIC, 8);
     hm_put_u64(&file->whole, 0);
     while (begun && hm_table_next(&reading, &cursor, &route)) {

@@ -7,7 +7,7 @@
 
 /* Zero-initialize and set `path`. */
 struct hm_table_file {
-    const char *path; /* borrowed */
+    const char *path; /* path of the file; not owned */
     /* For reading: how far it was read. Another process may append to the file. */
     bool reading;
     int read_fd;

@@ -10,17 +10,20 @@
 /* At the start of the memory. All fields are read and written atomically. */
 struct hm_table_header {
     uint64_t size;   /* size of the memory; only grows */
-    uint64_t index;  /* place of the index << 8 | log2(slots) */
+    uint64_t index;  /* (offset of the index << 8) | log2(number of slots) */
     uint64_t reuses; /* how often memory of removed routes was released for new ones */
     uint64_t generation;
     uint64_t whole;
     uint64_t current;
-    uint64_t ruled; /* routes with rules; raised before such a route appears, and lowered after */
+    /* Number of routes with rules; raised before such a route appears, and lowered after it is
+     * removed. */
+    uint64_t ruled;
 };
 
 /* A slot of the index: the upper half of the key's hash, and the place of the route. */
 #define SLOT_FREE 0u
-#define SLOT_GONE 1u /* no route has place 1, which is in the header */
+/* Marks the slot of a removed route; no route has offset 1, which is in the header. */
+#define SLOT_GONE 1u
 
 static inline struct hm_table_header *header_of(const struct hm_table *table)
 {

@@ -23,7 +23,7 @@ enum route_word {
 };
 
 enum endpoint_word {
-    ENDPOINT_IP,       /* four words, network order */
+    ENDPOINT_IP,       /* the IP address: four words in network byte order */
     ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21,
                           unseen << 22, sites << 23, state << 24 */
     ENDPOINT_WEIGHT,   /* weight, failing << 16 */

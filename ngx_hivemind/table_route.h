@@ -23,10 +23,10 @@ struct hm_table_endpoint {
     struct hm_addr addr;
     uint32_t weight; /* 1 .. HM_TABLE_WEIGHT_MAX */
     enum hm_table_state state;
-    bool removed;        /* its host failed, and is kept as suspect by the removal brake */
-    bool failing;        /* its check has not passed, or nothing listens on its port */
-    bool unseen;         /* its host has not yet seen its port open */
-    struct hm_name host; /* the host that announced it */
+    bool removed;        /* the endpoint's host failed, and the removal brake keeps it as suspect */
+    bool failing;        /* the endpoint's check has not passed, or nothing listens on its port */
+    bool unseen;         /* the host has not yet seen the endpoint's port open */
+    struct hm_name host; /* the host that announced the endpoint */
     bool is_located;
     struct hm_location location; /* location of the host; valid if is_located */
     /* The ids (hm_route_site) of the virtual hosts that the endpoint claims, valid as long as
@@ -48,7 +48,7 @@ enum hm_route_kind { HM_ROUTE_SERVICE, HM_ROUTE_VHOST, HM_ROUTE_CERTIFICATE, HM_
 struct hm_route_key {
     enum hm_route_kind kind;
     uint64_t hash;                    /* for a service: hm_hash_name_nocase of its name */
-    uint8_t size;                     /* at least 1 */
+    uint8_t size;                     /* size of `name`; at least 1 */
     uint8_t name[HM_TABLE_VHOST_MAX]; /* lower case */
 };
 
@@ -63,7 +63,7 @@ struct hm_draft {
     struct hm_table_endpoint *endpoints;
     size_t count;
     struct hm_index by_addr;
-    struct hm_bytes rules; /* see site_rules.h; borrowed */
+    struct hm_bytes rules; /* the route's rules (site_rules.h); not owned */
 };
 
 /* Adds an endpoint, or replaces the one with the same address. Clamps the weight to its range.
@@ -96,12 +96,13 @@ struct hm_route {
     uint32_t size; /* all parts of the route lie within this size */
     enum hm_route_kind kind;
     bool gone;
-    uint8_t name_size;                 /* at least 1 */
-    uint8_t service_size;              /* size of hm_route_service */
-    uint32_t endpoint_count;           /* passing endpoints first, then suspect, then draining
-                                          ones; each by address */
-    uint32_t counts[HM_TABLE_STATES];  /* by state */
-    uint32_t weights[HM_TABLE_STATES]; /* sums, by state */
+    uint8_t name_size;    /* size of the route's name; at least 1 */
+    uint8_t service_size; /* size of the name that hm_route_service returns */
+    /* Number of endpoints; they are sorted by state (passing, suspect, draining), then by
+     * address. */
+    uint32_t endpoint_count;
+    uint32_t counts[HM_TABLE_STATES];  /* number of endpoints in each state */
+    uint32_t weights[HM_TABLE_STATES]; /* sum of the endpoints' weights in each state */
 };
 
 /* Opens the route at the start of `bytes`, which are aligned to 4. False when there is no valid

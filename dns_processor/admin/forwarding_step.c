@@ -8,7 +8,8 @@
 #include <stdio.h>
 
 #define READY_MS 5000
-#define QUERY_MS 500 /* short, in case the network's DNS server does not answer */
+/* Timeout of a test query; short, in case the network's DNS server does not answer. */
+#define QUERY_MS 500
 
 /* ---- servers that can be configured ---- */
 

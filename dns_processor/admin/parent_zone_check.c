@@ -8,15 +8,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#define QUERY_MS       1500u /* per query; the first timeout ends the check */
-#define DS_FIXED_BYTES 4u    /* tag, algorithm and type of the digest */
+#define QUERY_MS       1500u /* timeout of each query; the first timeout ends the check */
+#define DS_FIXED_BYTES 4u    /* size of a DS record's key tag, algorithm and digest type */
 
 /* The DS records in a parent zone. */
 struct parent {
-    struct hm_buf records; /* one per line */
+    struct hm_buf records; /* the DS records in the parent zone, one per line */
     size_t count;
-    bool has_wanted; /* the DS record of the current key */
-    bool has_before; /* the DS record of the previous key */
+    bool has_wanted; /* the parent has the DS record of the current key */
+    bool has_before; /* the parent has the DS record of the previous key */
 };
 
 /* Returns true if this DS record matches `wanted`, which comes from the node's status. For a

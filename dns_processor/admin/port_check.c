@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define OTHER_DNS_PORT 5300u /* 5353 belongs to mDNS */
+#define OTHER_DNS_PORT 5300u /* suggested alternative to port 53; port 5353 belongs to mDNS */
 
 /* True if the owner is a resolver. It keeps its port, because this machine and its network use it
  * for all other names. */

@@ -18,7 +18,7 @@
 
 #define ZONES_MAX    32
 #define QUERY_MS     2000u
-#define PROBES_MAX   16u   /* DNS servers */
+#define PROBES_MAX   16u   /* maximum number of DNS servers to test */
 #define PRIVATE_TYPE 65280 /* the first of 255 private-use record types (RFC 6895) */
 
 /* The address at which this node answers DNS queries. */

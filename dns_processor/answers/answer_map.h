@@ -82,7 +82,7 @@ static inline const struct hm_dns_rrset *hm_dns_node_find_set(const struct hm_dn
  * answer. */
 struct hm_dns_soa {
     struct rcu_head rcu;
-    const uint32_t *serial; /* the map's serial */
+    const uint32_t *serial; /* points to the map's serial */
     uint32_t serial_base;   /* per-zone offset added to `serial` */
     uint8_t apex_size;      /* size of the zone name in bytes */
     uint16_t size;
@@ -157,9 +157,9 @@ struct hm_dns_set {
     uint32_t count;
     uint32_t preferred;
     struct hm_buf wire;
-    struct hm_buf record_ends; /* uint32_t each */
+    struct hm_buf record_ends; /* end offset of each record in `wire`, as uint32_t */
     struct hm_buf extra;
-    struct hm_buf extra_ends; /* uint32_t each */
+    struct hm_buf extra_ends; /* end offset of each record's part of `extra`, as uint32_t */
 };
 
 /* Adds a record. Preferred records must be added first. `extra` is built with
@@ -192,7 +192,7 @@ HM_MUST_USE enum hm_status hm_dns_map_add_zone(struct hm_dns_map *map,
 /* Maps zone names to counter indexes. A zone keeps its index for the life of the process. */
 struct hm_dns_zone_numbers {
     struct hm_dns_name names[HM_DNS_COUNTED_ZONES];
-    size_t count; /* 0, or at least HM_DNS_ZONE_FIRST */
+    size_t count; /* used entries of `names`: 0, or at least HM_DNS_ZONE_FIRST */
 };
 /* Assigns counter indexes to the zones of a map. Call before readers use the map. A zone has the
  * same index in every map. */

@@ -7,7 +7,8 @@
 
 #include <string.h>
 
-#define SET_BYTES_MAX 60000 /* leaves space for the RRSIG in a TCP response */
+/* Maximum size of an RRset; leaves space for the RRSIG in a TCP response. */
+#define SET_BYTES_MAX 60000
 
 struct choice {
     struct hm_bytes rdata;

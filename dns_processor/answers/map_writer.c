@@ -12,14 +12,17 @@
 #include <string.h>
 #include <time.h>
 
-#define WAITING_MAX        8192u  /* queued jobs at which backpressure starts */
-#define EXTRA_WAIT_MS      10u    /* far longer than most changes take */
-#define BATCH_RETAINED_MAX 64u    /* larger batches are freed after use */
-#define NAME_SEED          0x7772 /* any constant, because hash collisions are no risk here */
+#define WAITING_MAX 8192u /* queued jobs at which backpressure starts */
+/* Time to wait for the writer thread; far longer than most changes take. */
+#define EXTRA_WAIT_MS 10u
+/* Maximum size of a batch whose memory is reused; larger batches are freed. */
+#define BATCH_RETAINED_MAX 64u
+/* Seed for name hashes; any constant works, because collisions are no risk here. */
+#define NAME_SEED 0x7772
 
 struct order {
     struct hm_dns_put put;
-    void (*run)(void *argument); /* NULL: write `put` */
+    void (*run)(void *argument); /* the job's function; NULL: the job writes `put` */
     void *argument;
     size_t count;
     struct hm_dns_set sets[];
@@ -46,7 +49,7 @@ struct hm_dns_writer {
     pthread_cond_t written;
     struct batch waiting;
     uint64_t last;   /* sequence number of the last job */
-    uint64_t done;   /* done <= last */
+    uint64_t done;   /* sequence number of the last finished job; at most `last` */
     uint64_t wanted; /* call `notify_done` after this job; 0: no call */
     bool ending;
 };

@@ -25,7 +25,7 @@ void hm_dns_writer_free(struct hm_dns_writer *writer);
 
 /* New records of a name; see hm_dns_map_put and hm_dns_map_remove. */
 struct hm_dns_put {
-    struct hm_dns_map *map; /* after hm_dns_map_hand_over */
+    struct hm_dns_map *map; /* a map that was passed to hm_dns_map_hand_over */
     struct hm_dns_zone *zone;
     struct hm_dns_name name;
     bool exists; /* false: the name is removed, and has no sets */
@@ -64,5 +64,5 @@ bool hm_dns_writer_is_done(struct hm_dns_writer *writer);
 
 /* Waits up to `ms` for job `order` and all earlier jobs to complete. Returns false on timeout;
  * `done` is then called on completion. */
-#define HM_DNS_WRITER_FOR_EVER UINT32_MAX /* for `ms`: no limit */
+#define HM_DNS_WRITER_FOR_EVER UINT32_MAX /* as `ms`: wait without a time limit */
 bool hm_dns_writer_wait(struct hm_dns_writer *writer, uint64_t order, uint32_t ms);

@@ -15,7 +15,7 @@
  * tombstone. */
 #define SLOT_EMPTY   0
 #define SLOT_REMOVED 1
-#define SLOT_USED    (UINT64_C(1) << 63) /* set in all real hashes */
+#define SLOT_USED    (UINT64_C(1) << 63) /* set in the hash of every used slot */
 
 struct slot {
     uint64_t hash; /* written after `node`, so that readers never see the hash without the node */

@@ -11,7 +11,7 @@
 
 /* Work budget: counts the names rebuilt in the current event loop iteration. All hooks of an
  * iteration see the same timestamp. A zeroed struct is valid. */
-#define HM_DNS_SLICE 1000u /* names per iteration; takes a few milliseconds */
+#define HM_DNS_SLICE 1000u /* maximum names per iteration; takes a few milliseconds */
 struct hm_dns_slice {
     hm_ms turn;
     size_t done;
@@ -34,14 +34,14 @@ enum hm_dns_subject {
 struct hm_dns_queued {
     enum hm_dns_subject subject;
     bool tells;           /* log a message if the name is not served */
-    struct hm_bytes text; /* NUL-terminated */
+    struct hm_bytes text; /* name of the subject, NUL-terminated */
 };
 
 /* A zeroed struct is a valid empty queue. */
 struct hm_dns_rebuild_queue {
     struct hm_dns_queued *items; /* their text is allocated from `arena` */
     size_t first;                /* index of the first pending item */
-    size_t count;                /* also counts the items before `first` */
+    size_t count;                /* number of items, including the finished items before `first` */
     struct hm_index by_text;     /* index of the pending items */
     struct hm_arena arena;
 };

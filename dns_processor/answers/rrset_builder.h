@@ -74,7 +74,7 @@ struct hm_dns_build {
      * instances. Empty if not applicable. */
     struct hm_name service;
     struct hm_name tag;
-    struct hm_dns_targets targets; /* scratch space */
+    struct hm_dns_targets targets; /* scratch space for the name being built */
     struct hm_dns_pairs holders;   /* hosts and their addresses; empty without reverse zones */
     /* Pairs each service with its tags (only if a Consul-compatible zone exists) and with the
      * synthetic hosts of its instances (HM_DNS_ADDRESS_HOST). A synthetic host has one more

@@ -4,7 +4,7 @@
 #include "dns_processor/answers/view.h"
 
 #define HM_DNS_ANSWERS     8    /* default limit on addresses per answer */
-#define HM_DNS_ANSWERS_MAX 1000 /* largest limit that a zone can configure */
+#define HM_DNS_ANSWERS_MAX 1000 /* largest configurable limit on addresses per answer */
 
 /* Makes the A and AAAA sets from the collected addresses, without duplicates (RFC 2181, section 5),
  * ordered by address, with suspected ones last. Returns the number of sets, 0 to 2. */

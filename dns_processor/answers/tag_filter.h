@@ -13,8 +13,10 @@
 
 /* A zeroed struct publishes all services and hosts. */
 struct hm_dns_shown_tags {
-    bool limited;   /* the filter is enabled */
-    uint32_t count; /* 0 with `limited`: invalid committed value, publish nothing */
+    bool limited; /* the filter is enabled */
+    /* Number of `tags`; 0 with `limited`: the committed filter is invalid, so nothing is
+     * published. */
+    uint32_t count;
     struct hm_name tags[HM_DNS_SHOWN_TAGS_MAX]; /* in lower case, sorted */
 };
 

@@ -10,16 +10,17 @@
 
 /* One address of one instance of a service. */
 struct hm_dns_instance {
-    struct hm_name host; /* a label */
-    struct hm_addr addr; /* with the port */
-    uint32_t weight;     /* 0 means 1 */
+    struct hm_name host; /* name of the instance's host, a single label */
+    struct hm_addr addr; /* IP address and port */
+    uint32_t weight;     /* a weight of 0 is treated as 1 */
     /* Eligible for answers: not drained, and its health check, if any, has passed at least once. */
     bool served;
-    bool healthy;               /* unchecked or passing */
-    bool suspect;               /* suspected; comes last in answers */
+    bool healthy; /* the instance has no health check, or its check passes */
+    bool suspect; /* the instance is suspected to have failed, and comes last in answers */
     const struct hm_name *tags; /* owned by the view; valid until it changes */
     uint32_t tag_count;
-    const struct hm_name *service; /* from hm_module_instance; owned by the view */
+    /* Name of the service, from hm_module_instance; owned by the view. */
+    const struct hm_name *service;
 };
 
 /* Prefix of synthetic host names such as "at-10-0-0-7". An instance that specifies a separate
@@ -38,7 +39,7 @@ struct hm_dns_targets {
     size_t address_count;
     struct hm_dns_instance *instances;
     size_t instance_count;
-    struct hm_buf tags; /* as character strings (RFC 1035, section 3.3) */
+    struct hm_buf tags; /* the tags, encoded as character strings (RFC 1035, section 3.3) */
 };
 
 void hm_dns_targets_add_address(struct hm_dns_targets *targets, const struct hm_addr *addr,
@@ -83,7 +84,7 @@ bool hm_dns_targets_select(struct hm_dns_targets *targets, bool needs_healthy);
 
 /* The origin of a name's addresses or SRV records. */
 enum hm_dns_holder {
-    HM_DNS_HOLDER_NONE, /* there are none, or the name is outside our zones */
+    HM_DNS_HOLDER_NONE, /* the name has no records, or is outside this server's zones */
     HM_DNS_HOLDER_HOST,
     HM_DNS_HOLDER_NAMESERVER,
     HM_DNS_HOLDER_SERVICE,

@@ -36,7 +36,7 @@ struct hm_dnssec_signer;
 
 /* Fields of the SOA record. */
 struct hm_dns_soa_settings {
-    struct hm_dns_name contact;      /* size 0: hostmaster.ZONE */
+    struct hm_dns_name contact;      /* the SOA mailbox (RNAME); size 0: hostmaster.ZONE */
     uint32_t refresh, retry, expire; /* seconds */
 };
 
@@ -92,7 +92,7 @@ struct hm_dns_build;
 struct hm_dns_build *hm_dns_build_new(struct hm_dns_map *map, struct hm_dns_writer *writer,
                                       const struct hm_dns_view *view,
                                       const struct hm_dns_zone_config *zones, size_t count);
-void hm_dns_build_free(struct hm_dns_build *build); /* NULL is allowed */
+void hm_dns_build_free(struct hm_dns_build *build); /* accepts NULL */
 
 /* The functions below queue jobs that the writer runs asynchronously (map_writer.h). */
 
@@ -131,8 +131,10 @@ void hm_dns_build_serial(struct hm_dns_build *build, uint32_t serial);
  * ignored. */
 enum hm_dns_service_state {
     HM_DNS_SERVICE_GONE,
-    HM_DNS_SERVICE_HEALTHY,     /* an instance is healthy, or none is eligible */
-    HM_DNS_SERVICE_NONE_HEALTHY /* instances are eligible, but none is healthy */
+    /* An instance is healthy, or the service has no instance that could be served. */
+    HM_DNS_SERVICE_HEALTHY,
+    /* The service has instances that could be served, but all are unhealthy. */
+    HM_DNS_SERVICE_NONE_HEALTHY
 };
 enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
                                                const struct hm_name *name);

@@ -20,7 +20,7 @@ enum hm_dns_axfr_kind {
 
 struct hm_dns_axfr {
     struct hm_dns_name zone;
-    const char *server; /* for error messages */
+    const char *server; /* name of the server, for error messages */
     enum hm_dns_axfr_kind kind;
     struct hm_bytes soa; /* for HM_DNS_AXFR_CHANGES: RDATA of the client's SOA */
     /* Called for every record, in the order of the transfer. The new SOA record comes first, and
@@ -33,7 +33,7 @@ struct hm_dns_axfr {
     bool keeps_signed_case;
     uint16_t id;
     bool is_signed;
-    struct hm_dns_tsig tsig; /* if `is_signed`; the caller starts and ends it */
+    struct hm_dns_tsig tsig; /* valid if `is_signed`; the caller starts and ends the TSIG state */
     /* Progress; hm_dns_axfr_query resets it. */
     bool begun;   /* the first SOA record was received */
     bool done;    /* the last record was received */

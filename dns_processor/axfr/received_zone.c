@@ -16,7 +16,7 @@
 #define RECORDS_MAX 65536u
 
 struct hm_dns_received_record {
-    struct hm_bytes name; /* wire form in lower case */
+    struct hm_bytes name; /* owner name in wire format and lower case */
     struct hm_bytes rdata;
     uint32_t ttl;
     uint32_t order; /* order of arrival; 0: the zone had the record before */
@@ -134,7 +134,7 @@ static void gather_record(struct gathered *to, const struct hm_dns_received_reco
         *set = (struct hm_dns_image_set){record->type, record->ttl, 0, to->rdata + to->rdata_count};
         name->set_count++;
     }
-    set->ttl = hm_min(set->ttl, record->ttl); /* RFC 2181, section 5.2 */
+    set->ttl = hm_min(set->ttl, record->ttl); /* an RRset has one TTL (RFC 2181, section 5.2) */
     set->count++;
     to->rdata[to->rdata_count++] = record->rdata;
 }

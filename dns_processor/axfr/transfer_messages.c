@@ -31,7 +31,7 @@ struct record {
 
 struct hm_dns_transfer {
     struct hm_dns_image *const *images;
-    size_t count; /* at least 1 */
+    size_t count; /* number of `images`; at least 1 */
     bool whole;   /* send the whole zone; there is one image */
     size_t step;  /* current diff: from images[step - 1] to images[step] */
     enum stage stage;
@@ -289,7 +289,8 @@ static bool put_record(struct hm_dns_reply *reply, struct last_name *owner,
     size_t start = reply->size;
     size_t name_at = name_in_data(record);
     struct hm_bytes name = {record->rdata.data + name_at, record->rdata.size - name_at};
-    (void)hm_dns_put_head(fixed, record->type, record->ttl, 0); /* the size follows */
+    /* The RDATA length is filled in later. */
+    (void)hm_dns_put_head(fixed, record->type, record->ttl, 0);
     bool fits =
         put_name(reply, owner, record->owner) && hm_dns_reply_put(reply, fixed, sizeof fixed);
     size_t data_at = reply->size;

@@ -33,4 +33,4 @@ size_t hm_dns_transfer_next(struct hm_dns_transfer *transfer, uint8_t *out, size
                             uint64_t now);
 /* Returns true if the last message was written. */
 bool hm_dns_transfer_is_done(const struct hm_dns_transfer *transfer);
-void hm_dns_transfer_free(struct hm_dns_transfer *transfer); /* may be NULL */
+void hm_dns_transfer_free(struct hm_dns_transfer *transfer); /* accepts NULL */

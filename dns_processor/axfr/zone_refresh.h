@@ -7,7 +7,7 @@
 #include <hivemind/module.h>
 
 enum hm_dns_refresh_result {
-    HM_DNS_REFRESH_FAILED, /* see `why` */
+    HM_DNS_REFRESH_FAILED, /* no primary succeeded; `why` has the errors */
     HM_DNS_REFRESH_SAME,   /* there is no newer version */
     HM_DNS_REFRESH_CHANGES,
     HM_DNS_REFRESH_WHOLE,

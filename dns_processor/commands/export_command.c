@@ -12,7 +12,7 @@
 struct zone {
     struct hm_buf records;
     uint32_t serial;
-    struct hm_buf last; /* last name so far */
+    struct hm_buf last; /* the last name received so far */
     bool more;
 };
 

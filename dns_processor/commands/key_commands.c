@@ -10,7 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FILE_BYTES_MAX 1024u /* more than HM_DNS_TSIG_SECRET_MAX in base64 */
+/* Buffer for a secret file; larger than HM_DNS_TSIG_SECRET_MAX bytes in base64. */
+#define FILE_BYTES_MAX 1024u
 #define SECRET_LEAST   16u
 #define SECRET_TEXT \
     sodium_base64_ENCODED_LEN(HM_DNS_TSIG_SECRET_MAX, sodium_base64_VARIANT_ORIGINAL)
@@ -235,11 +236,11 @@ const struct hm_cli_command hm_dns_command_key_list = {
 /* Key syntax in the configuration files of other DNS servers. */
 static const struct {
     const char *server;
-    const char *first; /* or NULL */
+    const char *first; /* first line of a key definition; NULL: none */
     const char *name;
     const char *algorithm;
     const char *secret;
-    const char *last; /* or NULL */
+    const char *last; /* last line of a key definition; NULL: none */
 } formats[] = {
     {"bind", NULL, "key \"%s\" {", "    algorithm %s;", "    secret \"%s\";", "};"},
     {"knot", "key:", "  - id: %s", "    algorithm: %s", "    secret: %s", NULL},

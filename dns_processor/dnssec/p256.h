@@ -6,7 +6,7 @@
 
 #define HM_P256_LIBRARY      "libgnutls.so.30"
 #define HM_P256_SECRET_BYTES 32u
-#define HM_P256_PUBLIC_BYTES 64u /* coordinates x and y of the point */
+#define HM_P256_PUBLIC_BYTES 64u /* size of a public key: the point's x and y coordinates */
 
 /* Returns true if the library is installed. */
 bool hm_p256_is_there(void);

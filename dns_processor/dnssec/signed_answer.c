@@ -8,7 +8,7 @@
 
 #define NXNAME     128 /* NSEC bitmap type that marks a nonexistent name (RFC 9824) */
 #define PROOFS_MAX (HM_DNS_LINKS_MAX + 5)
-#define HASHES_MAX (2 * PROOFS_MAX) /* limit for the names that one answer hashes (NSEC3) */
+#define HASHES_MAX (2 * PROOFS_MAX) /* maximum number of NSEC3 hashes computed for one answer */
 /* Number of previous targets that are compared, to add the addresses of a target only once. */
 #define TARGETS_COMPARED 16
 
@@ -24,7 +24,7 @@ struct answering {
     size_t followed_count;
     size_t proof_count;
     size_t hash_count;
-    struct hm_nsec3_hashes *hashes; /* per-thread cache */
+    struct hm_nsec3_hashes *hashes; /* this thread's cache of NSEC3 hashes */
     /* Set only for compact denial, which signs wildcard expansions and an NSEC record for `name`
      * online. `denial` is the type bitmap of that NSEC record. */
     const struct hm_dnssec_online *online;

@@ -13,7 +13,7 @@
  * retry over TCP, which cannot be spoofed and has a separate thread. TCP queries above the limit
  * get SERVFAIL. */
 #define HM_DNSSEC_ONLINE_MAX 1500u
-struct hm_dnssec_allowance { /* one per thread */
+struct hm_dnssec_allowance { /* rate limit for online signing; one per thread */
     uint64_t second;         /* second of the last signature */
     uint32_t count;          /* number of signatures in that second */
 };

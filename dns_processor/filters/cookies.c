@@ -14,7 +14,7 @@ const struct hm_conf_schema hm_dns_cookies_schema = {
 
 #define OPTION      10
 #define CLIENT_SIZE 8
-#define SERVER_SIZE 16 /* version, 3 reserved bytes, time, hash */
+#define SERVER_SIZE 16 /* size of a server cookie: version, 3 reserved bytes, time, hash */
 #define WHOLE_SIZE  (CLIENT_SIZE + SERVER_SIZE)
 #define HASH_AT     (WHOLE_SIZE - 8)
 #define OTHERS_MIN  16 /* minimum size of a client cookie plus any server cookie */

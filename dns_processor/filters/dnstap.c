@@ -23,7 +23,7 @@ const struct hm_conf_schema hm_dns_dnstap_schema = {
 
 #define PORT            6000
 #define PATH_BYTES_MAX  (sizeof((struct sockaddr_un *)0)->sun_path - 1)
-#define TICKS_A_MISSING 50u /* shortest interval between log lines about lost messages */
+#define TICKS_A_MISSING 50u /* minimum number of ticks between log lines about lost messages */
 
 /* Field numbers and values of the dnstap schema. */
 enum { TAP_IDENTITY = 1, TAP_VERSION = 2, TAP_MESSAGE = 14, TAP_TYPE = 15 };

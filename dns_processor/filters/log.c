@@ -17,9 +17,9 @@ const struct hm_conf_schema hm_dns_log_schema = {
     keys, HM_COUNT(keys),
     "Logs up to 1,000 queries per second, and the number of queries above that limit."};
 
-#define RING            512u /* a power of two */
+#define RING            512u /* entries in a ring buffer; must be a power of two */
 #define LINES_A_TICK    200u
-#define TICKS_A_MISSING 50u /* interval between log lines about lost queries */
+#define TICKS_A_MISSING 50u /* ticks between log lines about lost queries */
 
 struct entry {
     struct hm_addr client;
@@ -87,7 +87,8 @@ static void note_answer(void *state, const struct hm_dns_exchange *exchange)
 {
     const struct log *log = state;
     struct ring *ring = log->rings[exchange->thread];
-    ring->random = ring->random * 6364136223846793005u + 1442695040888963407u; /* Knuth's MMIX */
+    /* Knuth's MMIX random number generator. */
+    ring->random = ring->random * 6364136223846793005u + 1442695040888963407u;
     if (ring->random >> 32 >= log->below) {
         return;
     }

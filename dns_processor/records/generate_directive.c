@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WIDTH_MAX 255u /* maximum size of a domain name */
+#define WIDTH_MAX 255u /* maximum width of a generated field: the size of a domain name */
 
 struct form {
-    long long offset; /* also applies to a later `$`, as in BIND */
+    long long offset; /* added to the counter; also applies to a later `$`, as in BIND */
     unsigned width;
     char base;
 };

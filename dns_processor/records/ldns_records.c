@@ -13,7 +13,7 @@
 
 #include <stdlib.h>
 
-#define FIELDS_MAX     9u /* RRSIG has the most fields */
+#define FIELDS_MAX     9u /* maximum number of RDATA fields; RRSIG has the most */
 #define RDLENGTH_BYTES 2u
 #define QUESTION_FIXED 4u /* type and class, after the name of a question */
 

@@ -17,7 +17,7 @@
 struct hm_dns_decoder {
     struct hm_bytes message;
     size_t at;              /* offset of the next record; at most message.size */
-    size_t name_bytes_read; /* see HM_DNS_NAME_BYTES_READ_MAX */
+    size_t name_bytes_read; /* bytes read for names so far; limited by HM_DNS_NAME_BYTES_READ_MAX */
 };
 
 /* The fields of a record that precede its data (RFC 1035, section 4.1.3). */

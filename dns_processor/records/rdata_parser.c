@@ -12,7 +12,7 @@
 #define SPACES     " \t"
 #define DIGITS     "0123456789"
 #define HEX_DIGITS DIGITS "abcdefABCDEF"
-#define TTL_MAX    INT32_MAX /* RFC 2181, section 8 */
+#define TTL_MAX    INT32_MAX /* largest valid TTL (RFC 2181, section 8) */
 
 int64_t hm_dns_parse_time(const char *word)
 {

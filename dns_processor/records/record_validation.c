@@ -76,7 +76,7 @@ static bool skip_bracket(struct hm_bytes text, size_t *at)
 /* Skips "{2}", "{2,}" or "{2,5}"; `at` is after the first character. */
 static bool skip_bounds(struct hm_bytes text, size_t *at)
 {
-    unsigned bounds[2] = {0, 255}; /* RE_DUP_MAX */
+    unsigned bounds[2] = {0, 255}; /* 255 is RE_DUP_MAX, the largest repeat count */
     size_t i = *at;
     for (size_t n = 0; n < 2; n++) {
         size_t start = i;

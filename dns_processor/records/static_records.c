@@ -43,7 +43,8 @@ bool hm_dns_static_leaves_zone(const struct hm_dns_name *zone, const struct hm_d
 static size_t normalize_name(uint8_t *at, size_t left)
 {
     size_t size = hm_dns_name_size((struct hm_bytes){at, left});
-    for (size_t i = 0; i < size; i++) { /* length bytes are below 'A' */
+    /* Length bytes are below 'A', so lowering the case does not change them. */
+    for (size_t i = 0; i < size; i++) {
         at[i] = (uint8_t)(at[i] + (at[i] >= 'A' && at[i] <= 'Z' ? 32 : 0));
     }
     return size;

@@ -10,13 +10,15 @@
 
 #include <hivemind/base.h>
 
-#define HM_DNS_STATIC_NAMES_MAX 10000u /* limit for one zone */
-#define HM_DNS_STATIC_TTL_MAX   604800u
+#define HM_DNS_STATIC_NAMES_MAX                                       \
+    10000u /* maximum number of names with static records in one zone \
+            */
+#define HM_DNS_STATIC_TTL_MAX 604800u
 
 /* All records of one type at one name (an RRset). */
 struct hm_dns_static_set {
     uint16_t type;
-    uint32_t ttl;           /* common to all records (RFC 2181, section 5.2) */
+    uint32_t ttl;           /* seconds; common to all records (RFC 2181, section 5.2) */
     struct hm_bytes *rdata; /* sorted; names in the data are in lower case and not compressed */
     uint32_t count;
     uint32_t capacity; /* capacity of `rdata`; 0: it cannot be extended in place */

@@ -6,8 +6,8 @@
 #include <hivemind/base.h>
 
 struct hm_dns_update_record {
-    struct hm_dns_name name; /* within the zone */
-    uint16_t type;           /* HM_DNS_ANY: all types */
+    struct hm_dns_name name; /* owner name; lies within the zone */
+    uint16_t type;           /* record type; HM_DNS_ANY: all types */
     uint16_t rr_class; /* HM_DNS_CLASS_IN, _NONE or _ANY; determines the meaning of the record */
     uint32_t ttl;
     struct hm_bytes rdata; /* names in the data are not compressed, and in lower case */

@@ -12,7 +12,7 @@
 
 struct hm_dns_content_record {
     struct hm_conf_origin at;
-    struct hm_bytes name; /* relative to the zone */
+    struct hm_bytes name; /* owner name, relative to the zone */
     uint16_t type;
     uint32_t ttl;
     struct hm_bytes rdata;
@@ -152,7 +152,7 @@ static const struct hm_dns_content_record *add_set(struct hm_dns_static *own,
     *set = (struct hm_dns_static_set){.type = from->type, .ttl = from->ttl};
     set->rdata = hm_arena_alloc(arena, (size_t)(at - from), sizeof *set->rdata);
     for (; from < at; from++) {
-        set->ttl = hm_min(set->ttl, from->ttl); /* RFC 2181, section 5.2 */
+        set->ttl = hm_min(set->ttl, from->ttl); /* an RRset has one TTL (RFC 2181, section 5.2) */
         if (set->count == 0 || !hm_bytes_equal(set->rdata[set->count - 1], from->rdata)) {
             set->rdata[set->count++] = from->rdata;
         }

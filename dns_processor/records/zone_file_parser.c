@@ -15,7 +15,7 @@
 #include <strings.h>
 
 /* Limits for one zone. */
-#define HM_DNS_ZONE_FILE_DEPTH_MAX 8u /* for nested includes */
+#define HM_DNS_ZONE_FILE_DEPTH_MAX 8u /* maximum nesting depth of $INCLUDE */
 #define HM_DNS_ZONE_FILES_MAX      1000u
 /* Includes DNSSEC records; a signed zone has about eight records per name. A record of a complex
  * type, such as HTTPS or APL, counts as ten or more because it is much slower to parse. */
@@ -26,15 +26,17 @@
 #define NO_TEXT                                                                               \
     "not a text file: found a NUL byte. `named-compilezone -f raw -F text -o TEXT ZONE FILE`" \
     " converts BIND's raw format to text"
-#define WINDOWS_AGE    "[AGE:" /* aging timestamp of Windows DNS: "[AGE:number]" */
-#define FIRST_DOCUMENT 1000u   /* errors here are printed after those in configuration files */
+#define WINDOWS_AGE "[AGE:" /* aging timestamp of Windows DNS: "[AGE:number]" */
+/* Document number of the first zone file; high, so that its errors are printed after errors in
+ * configuration files. */
+#define FIRST_DOCUMENT 1000u
 
 struct file {
     const struct file *parent; /* the file that includes this one; NULL: none */
     struct stat about;
     struct hm_conf_origin at; /* position of the current entry; line 0 while it is empty */
     unsigned depth;
-    const uint8_t *next; /* the rest of the file */
+    const uint8_t *next; /* the next unread byte of the file */
     const uint8_t *end;
     const uint8_t *line_start;
     uint32_t line;
@@ -80,7 +82,7 @@ static bool goes_on(const struct reading *reading)
 struct open {
     unsigned parentheses;
     bool quote;
-    const char *wrong; /* error; NULL: none so far */
+    const char *wrong; /* the first syntax error; NULL: none so far */
 };
 
 static void put_space(struct hm_buf *entry)

@@ -33,10 +33,10 @@ struct hm_dns_image {
     uint32_t soa_ttl;
     struct hm_dns_name apex;
     struct hm_dns_image_node *root;
-    struct hm_dns_image_node *hashed;    /* the owners of NSEC3 records */
+    struct hm_dns_image_node *hashed;    /* separate tree for the owner names of NSEC3 records */
     const struct hm_dns_image_name *top; /* records of the apex, or NULL */
     size_t name_count;
-    size_t cut_count; /* names that are cuts */
+    size_t cut_count; /* number of names with a delegation or a DNAME */
     size_t soa_size;
     uint8_t soa[];
 };

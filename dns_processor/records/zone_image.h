@@ -13,7 +13,7 @@
 struct hm_dns_image_set {
     uint16_t type;
     uint32_t ttl;   /* seconds */
-    uint32_t count; /* at least 1 */
+    uint32_t count; /* number of records; at least 1 */
     /* Canonical data: names in lower case and not compressed; sorted, without duplicates. */
     const struct hm_bytes *rdata;
 };
@@ -24,7 +24,7 @@ bool hm_dns_image_set_equal(const struct hm_dns_image_set *a, const struct hm_dn
 /* All records of one name. */
 struct hm_dns_image_name {
     struct hm_bytes name; /* wire form in lower case, as hm_dns_name_bytes gives it */
-    uint32_t set_count;   /* in a change, 0 removes the name */
+    uint32_t set_count;   /* number of `sets`; in a change, 0 removes the name */
     const struct hm_dns_image_set *sets; /* ordered by type; without the SOA record */
 };
 

@@ -28,9 +28,9 @@ static void on_check(const struct hm_conf_node *section, const struct hm_conf_no
 
 /* ---- batching of settings changes ---- */
 
-#define FEW_ZONES  64u /* no batching up to this many zones */
+#define FEW_ZONES  64u /* setting changes are batched only if the node has more zones than this */
 #define ZONES_A_MS 10u /* zones per millisecond of batching delay */
-#define PAUSES     10u /* longest batch, in multiples of the delay */
+#define PAUSES     10u /* maximum duration of a batch, in multiples of the batching delay */
 
 /* A batch of changes to zone settings, which is dispatched as a single change. */
 struct hm_dns_gathered {
@@ -259,9 +259,9 @@ static void on_fini(struct hm_module_ctx *ctx)
 {
     struct hm_dns *dns = hm_module_state(ctx);
     if (!dns->ctx) {
-        return; /* never initialized */
+        return; /* the module was never initialized */
     }
-    if (dns->server) { /* first, because its threads use data of the subsystems */
+    if (dns->server) { /* stop the server first, because its threads use data of the subsystems */
         hm_dns_server_stop(dns->server);
     }
     HM_DNS_CALL_SUBSYSTEMS(fini, dns)

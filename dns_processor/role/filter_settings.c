@@ -10,7 +10,7 @@
 #define TICK_MS 200
 
 struct hm_dns_filter_settings {
-    struct hm_dns_filters *filters; /* NULL: none */
+    struct hm_dns_filters *filters; /* the active filter chain; NULL: no filters */
     hm_ms tick_at;
 };
 

@@ -266,7 +266,7 @@ static bool follows_machine(const struct hm_dns *dns)
     bool follows = !dns->listen_addresses->configured || dns->listen_addresses->refused_count;
     for (size_t i = 0; i < hm_dns_server_address_count(dns->server) && !follows; i++) {
         struct hm_addr at = hm_dns_server_address(dns->server, i);
-        follows = hm_addr_reach(&at) == HM_REACH_NONE; /* for a wildcard */
+        follows = hm_addr_reach(&at) == HM_REACH_NONE; /* true for the wildcard address */
     }
     return follows;
 }

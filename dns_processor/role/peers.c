@@ -3,8 +3,9 @@
 #include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"
 
-#define PEER_WAIT_MS     5000u
-#define ANSWER_WAIT_MS   1500u /* shorter than the command's timeout */
+#define PEER_WAIT_MS 5000u
+/* Time to wait for a peer's reply; shorter than the command's timeout. */
+#define ANSWER_WAIT_MS   1500u
 #define PEER_QUERIES_MAX 24u
 
 /* A command that is waiting for replies from peers. */
@@ -13,7 +14,7 @@ struct requesting {
     uint64_t token;
     json_t *found;
     struct {
-        uint64_t ask; /* 0 once the peer has replied */
+        uint64_t ask; /* id of the request to the peer; 0 once the peer has replied */
         struct hm_name node;
     } * requested;
     size_t queried_count;

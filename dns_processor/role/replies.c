@@ -10,7 +10,9 @@
 #include <stdlib.h>
 
 #define WAIT_DEFAULT_MS 5000u
-#define WAIT_MOST_MS    50000u /* less than the time for which the node remembers a request */
+/* Maximum time until a command gets its reply; less than the time for which the node remembers a
+ * request. */
+#define WAIT_MOST_MS 50000u
 /* Less than the time that a node waits for the answer to a forwarded request. */
 #define WAIT_PASSED_ON_MS 4000u
 #define COMMANDS_MAX      128u
@@ -18,13 +20,13 @@
 
 /* A command that is waiting for the result of a write, or until this node can reply. */
 struct command {
-    struct hm_role_request question; /* owns its body, which is wiped on release */
+    struct hm_role_request question; /* the request; owns its body, which is wiped on release */
     hm_ms until;
     hm_dns_try *answer;
-    uint64_t write;             /* pending write; if 0, `answer` is called */
+    uint64_t write;             /* id of the pending write; if 0, `answer` is called */
     bool needs_change;          /* delays `answer` until the next change */
     uint64_t index;             /* delays `answer` until this index is applied */
-    struct hm_dns_written then; /* owns `found.reason` */
+    struct hm_dns_written then; /* how to reply after the write; owns `found.reason` */
 };
 
 struct hm_dns_replies {

@@ -19,13 +19,14 @@
 
 struct hm_dns {
     struct hm_module_ctx *ctx;
-    const struct hm_conf_node *section; /* valid until the next reload completes */
-    struct hm_dns_settings settings;    /* its zones are moved to `zones` */
-    struct hm_dns_zones zones;          /* zones in this node's configuration */
-    struct hm_dns_self self;            /* this server's reachable addresses */
-    bool complete;                      /* the catalog is fully loaded; `map` follows shortly */
-    uint32_t serial;                    /* serial of all committed zones */
-    struct hm_clock_check clock;        /* detects skew of the local clock */
+    /* The role's configuration; valid until the next reload completes. */
+    const struct hm_conf_node *section;
+    struct hm_dns_settings settings; /* the parsed `section`; its zones are moved to `zones` */
+    struct hm_dns_zones zones;       /* zones in this node's configuration */
+    struct hm_dns_self self;         /* this server's reachable addresses */
+    bool complete;                   /* the catalog is fully loaded; `map` follows shortly */
+    uint32_t serial;                 /* serial of all committed zones */
+    struct hm_clock_check clock;     /* detects skew of the local clock */
 
     /* ---- live answers, maintained by catalog_sync.c ---- */
     struct hm_dns_map *map;           /* the active map */
@@ -37,7 +38,7 @@ struct hm_dns {
     struct hm_dns_targets proxies;
 
     /* ---- the server, and its handlers for transfers, updates and NOTIFY (may be NULL) ---- */
-    struct hm_dns_server *server; /* NULL in the simulator */
+    struct hm_dns_server *server; /* sockets and threads; NULL in the simulator */
     struct hm_dns_transferrer *transferrer;
     struct hm_dns_updater *updater;
     struct hm_dns_notified *notified;
@@ -87,7 +88,8 @@ struct hm_dns_subsystem {
     bool (*answered)(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply);
     /* Called when `deadline` has passed, and also directly after a hook that has set it to 0. */
     void (*tick)(struct hm_dns *dns, hm_ms now);
-    hm_ms (*deadline)(const struct hm_dns *dns); /* HM_NEVER: no tick is needed */
+    /* Returns the time of the next tick; HM_NEVER: no tick is needed. */
+    hm_ms (*deadline)(const struct hm_dns *dns);
     /* Returns true if the subsystem needs the committed images of the zone (committed_zones.h).
      * Called again, after `changed`, when settings of zones have changed. */
     bool (*needs_image)(const struct hm_dns *dns, const struct hm_dns_named *zone);
@@ -105,7 +107,7 @@ struct hm_dns_subsystem {
     void (*fini)(struct hm_dns *dns);
 };
 
-extern const struct hm_dns_subsystem *const hm_dns_subsystems[]; /* NULL at the end */
+extern const struct hm_dns_subsystem *const hm_dns_subsystems[]; /* NULL-terminated */
 
 /* Calls a function of each subsystem that has it, in the order of the table. */
 #define HM_DNS_CALL_SUBSYSTEMS(function, ...)                                        \

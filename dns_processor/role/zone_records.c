@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#define KEY_BYTES 320u /* fits most keys; small allocations are faster */
+#define KEY_BYTES 320u /* arena chunk size that fits most keys; small allocations are faster */
 
 const char *hm_dns_text(struct hm_arena *arena, struct hm_bytes text)
 {

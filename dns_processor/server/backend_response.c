@@ -1,6 +1,6 @@
 #include "dns_processor/server/backend_response.h"
 
-#define TTL_MAX 0x7fffffffu /* RFC 2181, section 8 */
+#define TTL_MAX 0x7fffffffu /* largest valid TTL (RFC 2181, section 8) */
 
 /* Returns true if `wire` is exactly one uncompressed name, and stores it in lower case. */
 static bool read_name(struct hm_bytes wire, struct hm_dns_name *out)

@@ -84,7 +84,7 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
     if (list->count == 0) {
         return NULL;
     }
-    size_t capacity = list->count + 1; /* for backend_selector */
+    size_t capacity = list->count + 1; /* one extra slot for backend_selector */
     struct hm_dns_filters *filters =
         hm_alloc(1, sizeof *filters + capacity * sizeof *filters->items);
     for (const struct hm_conf_node *item = list->first; item; item = item->next) {

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#define FLAGS_ANSWER 0xa400u /* QR, NOTIFY, AA */
+#define FLAGS_ANSWER 0xa400u /* header flags of a response: QR, opcode NOTIFY, AA */
 
 size_t hm_dns_answer_notification(const struct hm_dns_answerer *answerer,
                                   const struct hm_dns_client *client, struct hm_bytes packet,

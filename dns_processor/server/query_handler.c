@@ -493,7 +493,8 @@ INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer, struct hm_
     return node ? HM_DNS_NOERROR : HM_DNS_NXDOMAIN;
 }
 
-#define WHOLE_BYTES 4096u /* larger answers never compress enough for UDP */
+/* Buffer for an answer before compression; larger answers never compress enough for UDP. */
+#define WHOLE_BYTES 4096u
 
 /* Retries a truncated answer with full name compression, to spare the client a retry over TCP. */
 static __attribute__((noinline, cold)) enum hm_dns_rcode
@@ -633,7 +634,7 @@ INTO_BOTH enum hm_dns_rcode look_up_filtered(struct hm_dns_answerer *answerer,
 /* The result of calling the backends for one name. */
 struct backend_step {
     enum hm_dns_lookup_result result;
-    size_t alias_target_at; /* as in struct hm_dns_backend_response */
+    size_t alias_target_at; /* offset of the target if the answer is a single CNAME; otherwise 0 */
 };
 
 /* Calls the backends in order, until one answers. Sets `number` to the counter index of the zone

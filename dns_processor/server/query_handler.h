@@ -27,7 +27,7 @@ struct hm_dns_stream {
 /* The client of a query. */
 struct hm_dns_client {
     struct hm_addr addr;
-    uint64_t time_ms; /* Unix time */
+    uint64_t time_ms; /* Unix time of the query */
     bool tcp;
     bool is_verified; /* the signature (TSIG) of the message was removed, if it had one */
     /* The message's TSIG state, or NULL if unsigned. Only transfer requests get here with an
@@ -73,9 +73,9 @@ struct hm_dns_answerer {
      * 2^32. */
     uint32_t rotation;
     struct hm_dns_counters counters;
-    const struct hm_dns_filters *filters;   /* may be NULL; replaced with RCU */
-    const struct hm_dns_tsig_keys *keys;    /* may be NULL; replaced with RCU */
-    uint16_t thread;                        /* number of the thread, for filters */
+    const struct hm_dns_filters *filters; /* NULL: no filters; the pointer is replaced with RCU */
+    const struct hm_dns_tsig_keys *keys;  /* NULL: no TSIG keys; the pointer is replaced with RCU */
+    uint16_t thread;                      /* number of the thread, for filters */
     struct hm_dns_transferrer *transferrer; /* NULL: queries for transfers are refused */
     /* Further messages of the last answer, which the caller sends; NULL: none. */
     struct hm_dns_stream *stream;
@@ -87,15 +87,16 @@ struct hm_dns_answerer {
 
 /* What the caller has to do with a message. */
 enum hm_dns_outcome {
-    HM_DNS_SILENCE,  /* nothing: it gets no answer */
+    HM_DNS_SILENCE,  /* send no response */
     HM_DNS_ANSWERED, /* send the answer */
-    HM_DNS_OF_PEER,  /* pass it to hm_dns_answer_peer, because the answer depends on the client */
-    HM_DNS_UPDATE,   /* pass it to `updater` */
+    /* Pass the query to hm_dns_answer_peer, because the answer depends on the client. */
+    HM_DNS_OF_PEER,
+    HM_DNS_UPDATE, /* pass the message to `updater` */
 };
 
 struct hm_dns_answered {
     enum hm_dns_outcome outcome;
-    size_t size; /* size of the answer; 0 without one */
+    size_t size; /* size of the answer in bytes; 0: no answer */
 };
 
 /* Answers a query without filters. `out` must hold HM_DNS_TCP_MAX bytes for `tcp`, otherwise
@@ -134,7 +135,8 @@ static inline size_t hm_dns_answer_limit(const struct hm_dns_answerer *answerer,
     if (tcp) {
         return HM_DNS_TCP_MAX;
     }
-    if (query->udp_payload <= HM_DNS_UDP_MIN) { /* RFC 6891, section 6.2.3 */
+    /* Values below 512 count as 512 (RFC 6891, section 6.2.3). */
+    if (query->udp_payload <= HM_DNS_UDP_MIN) {
         return HM_DNS_UDP_MIN;
     }
     return hm_min(query->udp_payload, answerer->udp_payload);

@@ -98,7 +98,7 @@ static enum hm_status open_address(struct hm_dns_server *server, const struct hm
 {
     struct listener listener = {.tcp = -1};
     int code = 0;
-    memset(listener.udp, 0xff, sizeof listener.udp); /* all -1 */
+    memset(listener.udp, 0xff, sizeof listener.udp); /* sets all descriptors to -1 */
     for (int left = addr->port ? 1 : FREE_PORT_TRIES; left > 0; left--) {
         struct hm_addr bound = *addr;
         if (error) {

@@ -12,9 +12,10 @@ struct hm_dns_server_config {
     const struct hm_dns_map *map;
     /* With 0.0.0.0 and ::, a response is sent from the query's destination address. */
     const struct hm_addr *listen;
-    size_t listen_count;  /* port 0: any port that is free for UDP and TCP */
+    /* Number of `listen` addresses; port 0 selects any port that is free for UDP and TCP. */
+    size_t listen_count;
     unsigned threads;     /* number of UDP threads, 1 .. HM_DNS_THREADS_MAX */
-    uint16_t udp_payload; /* HM_DNS_UDP_MIN .. HM_DNS_UDP_MAX */
+    uint16_t udp_payload; /* largest UDP answer in bytes: HM_DNS_UDP_MIN .. HM_DNS_UDP_MAX */
     /* Connection limit. At the limit, a new connection evicts the longest-idle connection. */
     unsigned tcp_connections;
     unsigned tcp_idle_ms; /* a connection without a complete query for this time is closed */

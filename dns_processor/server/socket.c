@@ -15,7 +15,7 @@
 /* Receive buffer, for queries during a restart; net.core.rmem_max may allow less. */
 #define UDP_IN_BYTES (1 << 20)
 #ifndef IPV6_FREEBIND
-#define IPV6_FREEBIND 78 /* since Linux 4.15; missing in older headers */
+#define IPV6_FREEBIND 78 /* socket option since Linux 4.15; missing in older headers */
 #endif
 
 /* Explains why binding has failed: the address, the process that uses it, and what to do. Leaves

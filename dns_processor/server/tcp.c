@@ -13,10 +13,11 @@
 #include <unistd.h>
 
 #define LENGTH_SIZE 2
-#define QUERY_MAX   4096 /* a longer query closes the connection, unless it is an update */
-#define IN_SIZE     (LENGTH_SIZE + QUERY_MAX)
-#define OPCODE_AT   2 /* offset in a message */
-#define EVENTS      32
+/* Maximum query size; a longer message closes the connection, unless it is an update. */
+#define QUERY_MAX 4096
+#define IN_SIZE   (LENGTH_SIZE + QUERY_MAX)
+#define OPCODE_AT 2 /* offset of the header byte that contains the opcode */
+#define EVENTS    32
 /* Pause of accepting connections when the process has no free descriptors. */
 #define PAUSE_MS     1000
 #define SWEEP_MAX_MS 1000
@@ -25,7 +26,7 @@
 enum source_kind { SOURCE_STOP, SOURCE_LATE, SOURCE_LISTENER, SOURCE_CONNECTION };
 struct source {
     enum source_kind kind;
-    int fd; /* -1: the slot is free */
+    int fd; /* the socket; -1: the slot is free */
 };
 
 struct connection {

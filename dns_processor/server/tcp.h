@@ -9,7 +9,7 @@
 struct hm_dns_tcp_late {
     uint32_t slot;
     uint64_t connection;
-    struct hm_buf message; /* with its length in front */
+    struct hm_buf message; /* the response, preceded by its length */
 };
 
 struct hm_dns_tcp {

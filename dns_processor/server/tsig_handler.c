@@ -54,7 +54,7 @@ struct hm_dns_answered hm_dns_answer_signed(struct hm_dns_answerer *answerer,
     }
     size_t size = answered.size;
     size_t more = hm_dns_tsig_bytes(&tsig);
-    if (size + more > limit) { /* section 5.3: the client retries over TCP */
+    if (size + more > limit) { /* the client retries over TCP (RFC 8945, section 5.3) */
         size = answer_briefly(answerer, plain, &query, out[3] & 15, true, out);
     }
     size = size + more > limit ? 0 : hm_dns_tsig_sign(&tsig, out, size, now);

@@ -10,7 +10,8 @@
 extern const struct hm_conf_schema hm_dns_primaries_schema;
 
 struct hm_dns_primaries {
-    struct hm_addr addresses[HM_DNS_PRIMARIES_MAX]; /* with their ports, in the order of use */
+    /* IP addresses and ports, in the order in which they are tried. */
+    struct hm_addr addresses[HM_DNS_PRIMARIES_MAX];
     size_t count;
     struct hm_dns_name key; /* TSIG key; size 0: messages are not signed */
 };

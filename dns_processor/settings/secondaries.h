@@ -9,10 +9,10 @@ extern const struct hm_conf_schema hm_dns_transfer_schema;
 
 /* If both addresses and keys are configured, a client must match both. */
 struct hm_dns_secondaries {
-    struct hm_dns_prefixes to; /* empty: any address */
+    struct hm_dns_prefixes to; /* networks that may transfer the zone; empty: any address */
     struct hm_dns_name *keys;  /* TSIG keys */
-    size_t key_count;          /* 0: none is needed */
-    struct hm_addr *notify;    /* with their ports */
+    size_t key_count;          /* number of `keys`; 0: transfers need no signature */
+    struct hm_addr *notify;    /* IP addresses and ports that receive NOTIFY messages */
     size_t notify_count;
 };
 

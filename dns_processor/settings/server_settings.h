@@ -7,7 +7,7 @@
 extern const struct hm_conf_schema hm_dns_schema;
 
 struct hm_dns_settings {
-    struct hm_addr *listen; /* none: the addresses of this machine */
+    struct hm_addr *listen; /* listen addresses; if empty, all addresses of this machine are used */
     size_t listen_count;
     unsigned threads;
     uint16_t udp_payload;

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #define GRANTS_MAX 64u
-#define WORDS_MAX  64u /* limit for the names, and for the types, of one grant */
+#define WORDS_MAX  64u /* maximum number of names, and of types, in one grant */
 
 static const struct hm_conf_key keys[] = {
     {"tsig", HM_CONF_DOMAIN, .required = true,
@@ -125,7 +125,8 @@ void hm_dns_grants_option(const struct hm_conf_node *zone, struct hm_buf *value,
     const struct hm_conf_node *list = hm_conf_get(zone, "update");
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_name name = {0};
-    (void)!hm_dns_name_parse(hm_conf_text(zone, "name"), &name); /* it was checked before */
+    /* The name was already validated. */
+    (void)!hm_dns_name_parse(hm_conf_text(zone, "name"), &name);
     struct hm_buf grants[GRANTS_MAX] = {0};
     struct hm_bytes sorted[GRANTS_MAX];
     size_t count = 0;

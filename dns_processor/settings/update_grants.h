@@ -13,9 +13,9 @@
 struct hm_dns_grant {
     struct hm_dns_name key;
     struct hm_dns_name *names; /* full names; a label `*` matches any number of labels */
-    uint32_t name_count;       /* 0: all names of the zone */
+    uint32_t name_count;       /* number of `names`; 0: all names of the zone are allowed */
     uint16_t *types;
-    uint32_t type_count; /* 0: all types */
+    uint32_t type_count; /* number of `types`; 0: all types are allowed */
 };
 
 struct hm_dns_grants {

@@ -36,7 +36,7 @@ bool hm_dns_sources_read(struct hm_bytes words, enum hm_dns_sources *out);
 /* "records_from": the roles whose records the zone serves (<hivemind/dns_records.h>), in order of
  * precedence and separated by spaces; "-" for none. */
 #define HM_DNS_OPTION_RECORDS_FROM "records_from"
-#define HM_DNS_FEDERATION_ROLE     "dc" /* the default */
+#define HM_DNS_FEDERATION_ROLE     "dc" /* the default role for federation */
 #define HM_DNS_RECORD_ROLES_MAX    8u
 struct hm_dns_record_roles {
     struct hm_name items[HM_DNS_RECORD_ROLES_MAX];

@@ -20,9 +20,9 @@ struct hm_dns_file_item {
 
 /* The settings of a zone. Pointers refer to an arena that the owner of the struct holds. */
 struct hm_dns_record {
-    const char *name; /* lower case, without the last dot */
+    const char *name; /* zone name in lower case, without the final dot */
     struct hm_zone_settings settings;
-    struct hm_dns_file_item *parts; /* only from a configuration */
+    struct hm_dns_file_item *parts; /* set only if the record was read from a configuration */
     size_t part_count;
     bool consul; /* only from a configuration: `compat: consul` (consul_names.h) */
 };

@@ -5,7 +5,7 @@
 #include "core/conf/tree.h"
 #include "dns_processor/answers/zone_builder.h"
 
-#define HM_DNS_TTL_MAX 604800u /* a week */
+#define HM_DNS_TTL_MAX 604800u /* maximum TTL in seconds: one week */
 
 extern const struct hm_conf_schema hm_dns_ttl_schema;
 /* Reads the setting `ttl`. */

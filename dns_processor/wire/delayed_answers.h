@@ -6,7 +6,9 @@
 
 #include <sys/socket.h>
 
-#define HM_DNS_CONTROL_BYTES 64u /* one in_pktinfo or in6_pktinfo */
+#define HM_DNS_CONTROL_BYTES                                            \
+    64u /* size of a control message with one in_pktinfo or in6_pktinfo \
+         */
 
 /* The destination of a delayed answer. */
 struct hm_dns_later {

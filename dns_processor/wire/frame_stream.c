@@ -17,7 +17,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define FRAME_MAX (80u << 10) /* smaller than a ring buffer */
+#define FRAME_MAX (80u << 10) /* maximum size of a frame; smaller than a ring buffer */
 #define RING      (1u << 20)  /* size of a ring buffer, a power of two */
 #define BATCH     (256u << 10)
 #define LENGTH    4u
@@ -57,7 +57,7 @@ struct hm_frame_stream {
     uint64_t lost; /* frames lost with broken connections */
     /* ---- only for the stream's thread ---- */
     hm_ms ends_at; /* shutdown deadline for flushing; 0 while running */
-    unsigned next; /* buffer to read first */
+    unsigned next; /* index of the ring buffer to read first */
     uint32_t batch_frames;
     size_t batch_size;
     uint8_t batch[BATCH];

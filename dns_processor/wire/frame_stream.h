@@ -10,7 +10,7 @@ struct hm_frame_stream;
 
 struct hm_frame_receiver {
     const char *path;    /* path of a Unix socket; NULL: connect to `addr` */
-    struct hm_addr addr; /* TCP */
+    struct hm_addr addr; /* TCP address, used if `path` is NULL */
     const char *content; /* content type, at most 64 bytes; a constant */
 };
 

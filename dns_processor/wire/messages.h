@@ -6,7 +6,7 @@
 #include <hivemind/dns_zones.h>
 
 /* Request numbers. */
-#define HM_DNS_REQUEST_ZONES  122u /* dns_zones_request, answered with a dns_list */
+#define HM_DNS_REQUEST_ZONES  122u /* request: dns_zones_request; response: dns_list */
 #define HM_DNS_REQUEST_FORGET 124u /* response: a message and the log index */
 
 /* Explains the answer for a name: {"name": .., "type": ..}; `type` is optional. The answer is
@@ -14,11 +14,11 @@
 #define HM_DNS_REQUEST_WHY 1u
 
 #define HM_DNS_REQUEST_EDIT    2u /* response as for HM_DNS_REQUEST_FORGET */
-#define HM_DNS_REQUEST_RECORDS 3u /* dns_names_request, answered with dns_names */
+#define HM_DNS_REQUEST_RECORDS 3u /* request: dns_names_request; response: dns_names */
 /* Response as for HM_DNS_REQUEST_EDIT, plus a list of records that would not be served, with
  * reasons. */
 #define HM_DNS_REQUEST_IMPORT   4u
-#define HM_DNS_IMPORT_NAMES_MAX 256u /* limit for the changes of one write */
+#define HM_DNS_IMPORT_NAMES_MAX 256u /* maximum number of changed names in one write */
 /* Request: a zone and the last name received. Response: a page of records (export_requests.c). */
 #define HM_DNS_REQUEST_EXPORT 5u
 
@@ -40,15 +40,15 @@
  * addresses. */
 #define HM_DNS_LIST_ROLE " from="
 
-#define HM_DNS_REQUEST_KEY 16u /* answered with dns_key_items */
+#define HM_DNS_REQUEST_KEY 16u /* response: dns_key_items */
 
 /* Between dns nodes: requests the secret that encrypts their keys (core/roles/shared_secret.h). */
 #define HM_DNS_REQUEST_SECRET 17u
 
-#define HM_DNS_STATIC_BYTES_MAX 32768u /* limit for one name */
+#define HM_DNS_STATIC_BYTES_MAX 32768u /* maximum size of the static records of one name */
 #define HM_DNS_LIST_SERVERS_MAX 256u
 #define HM_DNS_LIST_NAMES_MAX   1024u
-#define HM_DNS_TSIG_KEYS_MAX    1000u /* limit for the cluster */
+#define HM_DNS_TSIG_KEYS_MAX    1000u /* maximum number of TSIG keys in the cluster */
 
 enum hm_dns_edit_kind {
     HM_DNS_EDIT_ADD, /* add this record */

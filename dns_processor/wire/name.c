@@ -221,7 +221,8 @@ struct hm_dns_name hm_dns_name_reverse(const struct hm_addr *addr, unsigned pref
     static const char arpa4[] = "\7in-addr\4arpa";
     static const char arpa6[] = "\3ip6\4arpa";
     const char *arpa = addr->family == 4 ? arpa4 : arpa6;
-    size_t arpa_size = (addr->family == 4 ? sizeof arpa4 : sizeof arpa6); /* the NUL is the root */
+    /* The terminating NUL serves as the root label. */
+    size_t arpa_size = (addr->family == 4 ? sizeof arpa4 : sizeof arpa6);
     memcpy(name.wire + size, arpa, arpa_size);
     name.size = (uint8_t)(size + arpa_size);
     return name;

@@ -11,7 +11,7 @@
 
 /* All labels with the root label, uncompressed and in lower case (RFC 1035, section 3.1). */
 struct hm_dns_name {
-    uint8_t size; /* 1 .. 255 */
+    uint8_t size; /* size of the name in wire format: 1 to 255 bytes */
     uint8_t wire[HM_DNS_NAME_MAX];
 };
 

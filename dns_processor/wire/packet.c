@@ -13,7 +13,7 @@
 
 #define OPT_DNSSEC_OK  0x8000
 #define POINTER_MASK   0xc0
-#define OPTION_MINIMUM 4 /* code, length */
+#define OPTION_MINIMUM 4 /* minimum size of an EDNS option: code and length */
 
 /* A useful pointer is followed by at least one label, so no name needs more pointers than
  * labels. */
@@ -175,7 +175,7 @@ static enum hm_dns_rcode read_additional(struct hm_bytes packet, size_t at, unsi
             }
             query->edns = true;
             query->udp_payload = hm_dns_get16(rr + 2);
-            rcode = rr[5] != 0 ? HM_DNS_BADVERS : rcode; /* the version */
+            rcode = rr[5] != 0 ? HM_DNS_BADVERS : rcode; /* rr[5] is the EDNS version */
             query->dnssec_ok = (hm_dns_get16(rr + 6) & OPT_DNSSEC_OK) != 0;
         } else if (hm_dns_get16(rr) == HM_DNS_TSIG) {
             rcode = HM_DNS_NOTAUTH;

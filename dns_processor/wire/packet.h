@@ -11,9 +11,10 @@
 #define HM_DNS_LINKS_MAX 16 /* maximum length of a CNAME or DNAME chain */
 
 #define HM_DNS_HEADER_SIZE 12
-#define HM_DNS_RR_FIXED    10  /* type, class, TTL and data length, after a record's name */
-#define HM_DNS_RR_HEAD     12u /* HM_DNS_RR_FIXED plus a compression pointer as the name */
-#define HM_DNS_OPT_SIZE    11  /* OPT record without options */
+/* Size of type, class, TTL and data length, which follow a record's name. */
+#define HM_DNS_RR_FIXED 10
+#define HM_DNS_RR_HEAD  12u /* HM_DNS_RR_FIXED plus a compression pointer as the name */
+#define HM_DNS_OPT_SIZE 11  /* size of an OPT record without options */
 
 /* A compression pointer is HM_DNS_POINTER plus a message offset of at most HM_DNS_POINTER_MAX. */
 #define HM_DNS_POINTER          0xc000u
@@ -156,7 +157,7 @@ struct hm_dns_name hm_dns_get_name(struct hm_reader *in);
 struct hm_dns_reply {
     uint8_t *data;
     size_t size;
-    size_t limit; /* without the space for the OPT record */
+    size_t limit; /* maximum value of `size`; excludes the space reserved for the OPT record */
     uint16_t answer_count;
     uint16_t authority_count;
     uint16_t additional_count;

@@ -9,7 +9,7 @@
 struct hm_dns_record_type {
     uint16_t number;
     bool finds_addresses; /* answers include the addresses of the RDATA's target name */
-    uint8_t offset;       /* offset of that name in the data */
+    uint8_t offset;       /* offset of the target name in the RDATA */
     char name[11];
     /* RDATA layout, one character per field:
      *  b s l  integer of 8, 16 or 32 bits

@@ -5,14 +5,15 @@
 #include <string.h>
 #include <strings.h>
 
-#define FUDGE        300 /* allowed difference of the two clocks in seconds (section 10) */
-#define UNSIGNED_MAX 99  /* limit for unsigned messages between two signed ones (section 5.3.1) */
-#define MAC_LEAST    10  /* smallest size of a truncated MAC (section 5.2.2.1) */
+#define FUDGE 300 /* allowed clock skew in seconds (RFC 8945, section 10) */
+/* Maximum unsigned messages between two signed messages (RFC 8945, section 5.3.1). */
+#define UNSIGNED_MAX 99
+#define MAC_LEAST    10 /* minimum size of a truncated MAC (RFC 8945, section 5.2.2.1) */
 #define SHA512_BLOCK 128
 #define SHA384_BYTES 48
-#define FLAG_QR      0x80 /* in the third byte */
+#define FLAG_QR      0x80 /* the response flag, in the third byte of the header */
 #define TIME_BYTES   6
-#define RDATA_FIXED  16 /* time, fudge, sizes, id, error */
+#define RDATA_FIXED  16 /* size of the fixed fields: time, fudge, two lengths, id, error */
 
 _Static_assert(HM_DNS_TSIG_SECRET_MAX <= SHA512_BLOCK, "hmac384_begin hashes no long secret");
 

@@ -43,16 +43,16 @@ struct hm_dns_tsig {
     struct hm_dns_tsig_key key;
     struct hm_dns_name algorithm_name; /* may be an unknown algorithm */
     uint8_t mac[HM_DNS_TSIG_MAC_MAX];  /* MAC of the previous message */
-    size_t mac_size;                   /* 0: there is no previous message */
-    bool continues;                    /* the next message continues an answer (section 5.3.1) */
-    uint16_t error;                    /* TSIG error to send, or as received; 0: none */
+    size_t mac_size;                   /* size of `mac`; 0: there is no previous message */
+    bool continues; /* the next message continues an answer (RFC 8945, section 5.3.1) */
+    uint16_t error; /* TSIG error to send, or as received; 0: none */
     /* Signing time of the peer, Unix seconds; after BADTIME, the time of its clock. */
     uint64_t peer_time;
     unsigned unsigned_count; /* number of messages of an answer since the last signed one */
     union {
         crypto_auth_hmacsha256_state sha256;
         crypto_auth_hmacsha512_state sha512; /* also for SHA384 */
-    } digest;                                /* digest of these messages */
+    } digest;                                /* running digest of the unsigned messages */
 };
 
 enum hm_dns_tsig_result {

@@ -20,7 +20,7 @@ static const struct hm_conf_schema schema = {keys, HM_COUNT(keys),
                                              "Permissions of cluster members."};
 
 struct auth {
-    const struct hm_conf_node *section; /* NULL: defaults */
+    const struct hm_conf_node *section; /* the role's configuration; NULL: use the defaults */
 };
 
 static enum hm_status init_auth(struct hm_module_ctx *ctx, const struct hm_conf_node *section,

@@ -17,20 +17,25 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SCOPE         "autoscaler.orders" /* the key of a record is the service of its pool */
-#define SETTLE_MS     5000u   /* after a start the node may still be catching up with the log */
-#define EVALUATE_MS   1000u   /* evaluation interval */
-#define SOON_MS       300u    /* evaluation interval after a record has changed */
-#define POLL_MS       5000u   /* load polling interval */
-#define TREND_MS      60000u  /* how long the load must stay too high or too low */
-#define ORDER_MS      300000u /* after this time an order has failed */
-#define EMPTY_POOL_MS 10000u  /* minimum start timeout when no host is left */
-#define WAIT_MS       60000u  /* backoff per consecutive failure */
+#define SCOPE "autoscaler.orders" /* one record per pool, keyed by the pool's service */
+/* Delay of the first evaluation, because the node may still be catching up with the log. */
+#define SETTLE_MS   5000u
+#define EVALUATE_MS 1000u /* evaluation interval */
+#define SOON_MS     300u  /* evaluation interval after a record has changed */
+#define POLL_MS     5000u /* load polling interval */
+/* How long the load must stay too high or too low before the pool is scaled. */
+#define TREND_MS 60000u
+/* Maximum time for an order to start or stop a host; then it has failed. */
+#define ORDER_MS      300000u
+#define EMPTY_POOL_MS 10000u /* minimum start timeout when no host is left */
+#define WAIT_MS       60000u /* backoff per consecutive failure */
 #define WAITS_MAX     15u
-#define ABSENT_MS     180000u /* a live host that does not serve is lost after this time */
-#define WRITE_MS      4000u   /* timeout for a write, and for an answer */
-#define COMMANDS      8u      /* maximum running commands per pool, and queued commands */
-#define LOAD_MAX      1000u   /* maximum load of one host, in percent */
+/* A live host that does not serve the service counts as lost after this time. */
+#define ABSENT_MS 180000u
+#define WRITE_MS  4000u /* timeout for a write, and for the reply to a request */
+/* Maximum number of running commands per pool, and also of queued commands. */
+#define COMMANDS 8u
+#define LOAD_MAX 1000u /* maximum load of one host, in percent */
 
 /* A live host that has served the service. */
 struct known_host {
@@ -42,29 +47,30 @@ struct known_host {
 struct pool {
     const struct hm_conf_node *settings;
     struct hm_name service;
-    struct hm_pool_order order; /* its hosts are in `arena`, and only valid during on_tick */
-    uint64_t index;             /* index of the last change of its record; 0: there is none */
+    /* The pool's current order; its hosts are in `arena`, and only valid during on_tick. */
+    struct hm_pool_order order;
+    uint64_t index; /* log index of the last change of the pool's record; 0: there is no record */
     struct hm_arena arena;
-    hm_ms since; /* when this node has seen the last change of the order */
+    hm_ms since; /* when this node saw the last change of the order */
     hm_ms took;  /* duration of the last start, until its host served; 0: unknown */
     struct hm_module_runner *runner;
     bool has_run;      /* the order's command has run on this node */
-    uint64_t failures; /* failures of commands before this one */
+    uint64_t failures; /* the runner's failure count before the order's command ran */
     /* What the committed hosts show. */
     struct hm_name *serving; /* the hosts that serve the service */
     struct known_host *known;
     size_t known_count;
     struct {
-        size_t live;     /* how many these are */
+        size_t live;     /* number of hosts in `serving` */
         unsigned absent; /* hosts that may return soon, for example after a deployment: their port
                           is closed, or the service is drained or withdrawn */
         bool is_new;     /* a serving host is not listed in the order */
-        struct hm_id target; /* the host that the order stops; none: it has left */
+        struct hm_id target; /* the host that the order stops; zero if that host has left */
         bool target_serves;
         unsigned number; /* the highest N of all hosts that are called SERVICE-N */
     } seen;
     /* The load reports of this round. */
-    unsigned load; /* sum, in percent */
+    unsigned load; /* sum of the hosts' loads, in percent */
     unsigned report_count;
     unsigned idlest_load;
     struct hm_name idlest;
@@ -85,7 +91,7 @@ struct autoscaler {
     struct load_query *queries;
     size_t query_count;
     bool is_settled;
-    hm_ms evaluated_at; /* 0: not yet */
+    hm_ms evaluated_at; /* time of the last evaluation; 0: none yet */
     hm_ms polled_at;
     bool is_braked;
 };
@@ -96,7 +102,8 @@ static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
 {
     const struct hm_module_record *record =
         hm_role_record(ctx, SCOPE, hm_name_bytes(&pool->service));
-    if (!record) { /* it may have been deleted: the next write must not ask for the old one */
+    /* The record may have been deleted, so the next write must not require the old record. */
+    if (!record) {
         pool->index = 0;
         pool->order = (struct hm_pool_order){.number = pool->order.number};
         return;
@@ -215,7 +222,8 @@ static void manage_pool(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
         next.open = false; /* a slow stop does not block a start */
     }
     bool is_done = next.stop ? hm_id_is_none(&pool->seen.target) : pool->seen.is_new;
-    if (is_done && (next.open || next.failures)) { /* late, if it is not open any more */
+    /* An order that has already timed out may still complete. */
+    if (is_done && (next.open || next.failures)) {
         pool->took = next.open && !next.stop ? now - pool->since : pool->took;
         next.open = false;
         next.failures = 0;
@@ -233,7 +241,7 @@ static void manage_pool(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
             execute_order(ctx, pool);
         }
         return;
-    } /* otherwise its autoscaler was removed, and this node retries it */
+    } /* otherwise the owner's autoscaler was removed, and this node retries the order */
     write_order(ctx, pool, &next);
 }
 
@@ -267,8 +275,9 @@ static void visit_host(void *context, const struct hm_module_committed_host *hos
     HM_EACH(all->pools, all->pool_count, pool) {
         char digits[10];
         size_t size = pool->service.size;
+        /* The format avoids %u, which would accept a sign. */
         if (strncasecmp(host->name->text, pool->service.text, size) == 0 &&
-            sscanf(host->name->text + size, "-%9[0-9]", digits) == 1) { /* %u would take a sign */
+            sscanf(host->name->text + size, "-%9[0-9]", digits) == 1) {
             unsigned number = (unsigned)strtoul(digits, NULL, 10);
             pool->seen.number = hm_max(pool->seen.number, number);
         }
@@ -309,7 +318,7 @@ struct replacement_search {
     const struct hm_name *host;
     bool has_vips; /* the host has the vip role, so its replacement needs it too */
     bool is_found;
-    bool is_missing; /* for one of the services */
+    bool is_missing; /* at least one of the host's services has no replacement */
 };
 
 static void visit_replacement(void *context, const struct hm_module_instance *instance)

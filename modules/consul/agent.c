@@ -17,8 +17,9 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
     bool there = hm_http_instances_find(reply, read->id, &before) &&
                  (!hm_name_is(name, read->id) ||
                   hm_http_grant_covers(call->grant, before.instance->service.text));
+    /* The permission check is repeated so that a denial is logged. */
     if (there && (!hm_http_covers(call, before.instance->service.text) ||
-                  !hm_http_covers(call, name->text))) { /* repeated so that it is logged */
+                  !hm_http_covers(call, name->text))) {
         return;
     }
     struct hm_addr at = there ? hm_tags_address(before.instance->tags, before.instance->tags_count)

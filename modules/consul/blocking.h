@@ -6,8 +6,9 @@
 
 #include <stdatomic.h>
 
-#define HM_CONSUL_INDEXES         1024u
-#define HM_CONSUL_BLOCKING_MS     300000u /* if the client sends no `wait` */
+#define HM_CONSUL_INDEXES 1024u
+/* Timeout of a blocking query if the client sends no `wait`. */
+#define HM_CONSUL_BLOCKING_MS     300000u
 #define HM_CONSUL_BLOCKING_MS_MAX 600000u
 
 /* Indexes that rise when the data behind them changes. Each is at least the Unix time in
@@ -15,9 +16,9 @@
  * they have risen, so that none falls after a restart. Only the node's thread raises them; every
  * thread may read them. */
 struct hm_consul_indexes {
-    _Atomic uint64_t latest;                      /* highest of all */
-    _Atomic uint64_t services[HM_CONSUL_INDEXES]; /* by the hash of the service's name; some
-                                                     services share one */
+    _Atomic uint64_t latest; /* the highest index of all services */
+    /* Index per service, selected by the hash of its name; services may share an entry. */
+    _Atomic uint64_t services[HM_CONSUL_INDEXES];
 };
 
 /* Raises the index of a service that has changed; NULL: something else has changed. */
@@ -30,7 +31,7 @@ const _Atomic uint64_t *hm_consul_indexes_of(const struct hm_consul_indexes *ind
                                              const char *target);
 
 struct hm_consul_blocking {
-    uint64_t index; /* 0: the query does not block */
+    uint64_t index; /* the client's `index` parameter; 0: the query does not block */
     uint32_t wait_ms;
 };
 

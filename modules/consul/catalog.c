@@ -187,7 +187,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
         struct hm_http_instance service;
         json_t *services = json_object();
-        json_auto_t *seen = json_object(); /* its keys are a service, a new line and a tag */
+        json_auto_t *seen = json_object(); /* a set, with keys of the form "SERVICE\nTAG" */
         HM_LOCAL(hm_buf, key);
         while (hm_http_instances_next(&walk, &service)) {
             const char *name = service.instance->service.text;

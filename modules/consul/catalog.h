@@ -15,7 +15,7 @@ extern const char *const hm_consul_datacenters[];
 /* Tables of routes; each ends with a route without a method. */
 extern const struct hm_http_route hm_consul_reads[];
 extern const struct hm_http_route hm_consul_agent[];
-extern const struct hm_http_route hm_consul_checks[]; /* also agent routes */
+extern const struct hm_http_route hm_consul_checks[]; /* the agent's routes for checks */
 extern const struct hm_http_route hm_consul_keys[];
 
 /* Returns a parameter as text, or NULL if it is absent or the route does not define it. */

@@ -11,7 +11,7 @@ struct change {
     uint32_t count;
     uint32_t next;
     bool lists_services; /* the pending reply lists this host's services */
-    uint64_t index;      /* index of the last change; 0: none, or already applied locally */
+    uint64_t index;      /* log index of the last change; 0: none, or already applied locally */
 };
 
 void hm_consul_add_step(struct hm_http_call *call, struct hm_message step)

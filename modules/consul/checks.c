@@ -8,7 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MAINTENANCE "_service_maintenance:" /* clients recognize this check ID */
+/* Prefix of the check ID by which clients recognize maintenance mode. */
+#define MAINTENANCE "_service_maintenance:"
 
 /* Parses a check from a service tag. Returns false if the tag is not a check. */
 static bool read_check(const struct hm_http_instance *service, const char *text,
@@ -181,7 +182,8 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
         return;
     }
     struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
-    const char *subject = NULL; /* an updated service, or else a forbidden one */
+    /* A service whose check was updated, or else a service that the token may not change. */
+    const char *subject = NULL;
     while (next_with_check(&walk, id, &service, &tag)) {
         const char *name = service.instance->service.text;
         if (tag.what == HM_CHECK_REPORTED && hm_http_grant_covers(call->grant, name)) {
@@ -329,7 +331,8 @@ static void drop_check(struct hm_http_call *call, const struct hm_message *reply
         return;
     }
     struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
-    const char *subject = NULL; /* as in set_check */
+    /* A service that was changed, or else a service that the token may not change. */
+    const char *subject = NULL;
     while (next_with_check(&walk, id, &service, &tag)) {
         bool covered = hm_http_grant_covers(call->grant, service.instance->service.text);
         if (covered && !change_checks(call, &service, id, "")) {

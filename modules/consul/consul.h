@@ -9,7 +9,7 @@ struct hm_consul {
     struct hm_addr address; /* address of this node */
     struct hm_machine_names names;
     struct hm_consul_indexes indexes;
-    _Atomic uint64_t keys_version; /* the hm_consul_keys_version of this node's records */
+    _Atomic uint64_t keys_version; /* result of hm_consul_keys_version for this node's records */
     /* The following fields are only for the node's thread. */
     uint64_t deletion_index; /* the index of the latest deletion */
     uint64_t index_limit;    /* the stored upper limit of X-Consul-Index */

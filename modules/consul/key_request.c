@@ -10,7 +10,7 @@ struct run {
     struct hm_arena arena;
     struct hm_request_write write;
     struct hm_buf *output;
-    bool is_summed; /* the totals for all keys below have been computed */
+    bool is_summed; /* `bytes` and `count`, the totals of all keys, have been computed */
     size_t bytes;
     size_t count;
 };
@@ -199,7 +199,8 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
             "a session can be created only for the node that receives the request");
     }
     size_t count = all.end - all.first;
-    if (!hm_http_grant_covers(run->grant, "")) { /* as for keys */
+    /* A scoped token's own sessions count twice, as its keys do. */
+    if (!hm_http_grant_covers(run->grant, "")) {
         count += HM_SUM(run->records->items + all.first, count, one,
                         memcmp((*one)->key.data, request->key.data, HM_KEYS_OWNER_DIGITS) == 0);
     }

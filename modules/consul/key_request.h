@@ -16,11 +16,11 @@ struct hm_key_request {
         HM_KEYS_DELETE,
         HM_KEYS_CREATE,
         HM_KEYS_DESTROY,
-        HM_KEYS_TRANSACT /* all of `operations`, or none */
+        HM_KEYS_TRANSACT /* apply all of `operations` atomically */
     } what;
     const char *scope;
     struct hm_bytes key;
-    bool recurse; /* read, delete: all that begin with `key` */
+    bool recurse; /* for read and delete: apply to all keys that begin with `key` */
     /* Check-and-set: the key must have the index `cas`, or must not exist if `cas` is 0. */
     bool has_cas;
     uint64_t cas;
@@ -41,10 +41,10 @@ struct hm_key_request {
     struct hm_key_request *operations;
     uint32_t operations_count;
     uint32_t failed;
-    const char *verb; /* operation: its name in Consul's API */
+    const char *verb; /* for an operation in a transaction: its name in Consul's API */
 
     /* The result. An operation returns its key in `value`, with a private copy of the data. */
-    uint64_t found_index; /* read: of the latest change of what was found */
+    uint64_t found_index; /* for read: index of the latest change of the keys found */
     uint64_t seen;        /* after HM_STALE: retry when the version exceeds this */
     bool more;            /* the change needs several writes: run again for the rest */
 

@@ -10,7 +10,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#define DELAY_MS     15000u /* LockDelay, unless it is given; at most a minute */
+#define DELAY_MS     15000u /* default LockDelay; a client may specify up to a minute */
 #define DELAY_MS_MAX 60000u
 #define TTL_MS_MIN   1000u
 #define TTL_MS_MAX   86400000u
@@ -74,7 +74,7 @@ static void wait_for_change(struct hm_http_call *call)
         request->until = end;
     }
     if (now >= request->until && request->index) {
-        request->index = 0; /* return the current state */
+        request->index = 0; /* the wait has timed out: return the current state */
         query_leader(call);
     } else if (now >= request->until) {
         hm_http_refuse(call, 503, "this node has not received the latest changes yet; try again");

@@ -1,6 +1,7 @@
 #include "modules/consul/records.h"
 
-#define PIECE_BYTES (512u << 10) /* keys and values per write; a write's limit is 1 MiB */
+/* Maximum size of the keys and values in one write, whose limit is 1 MiB. */
+#define PIECE_BYTES (512u << 10)
 
 static const char *const scopes[] = {HM_SCOPE_KEYS, HM_SCOPE_KEY_SESSIONS, HM_SCOPE_KEY_DELAYS};
 

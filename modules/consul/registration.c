@@ -10,8 +10,9 @@
 #include <string.h>
 #include <strings.h>
 
-#define TIME_MS_MAX  (7u * 24 * 3600 * 1000)
-#define CHECK_ID_MAX 150u /* so that the whole check fits into a tag */
+#define TIME_MS_MAX (7u * 24 * 3600 * 1000)
+/* Maximum length of a check ID, so that the whole check fits into a tag. */
+#define CHECK_ID_MAX 150u
 #define WEIGHT_MAX   655
 
 json_t *hm_consul_body(struct hm_http_call *call)

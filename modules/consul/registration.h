@@ -14,12 +14,13 @@ struct hm_consul_check {
         HM_CONSUL_REPORTS_NOTHING,
         HM_CONSUL_REPORTS_PASSING,
         HM_CONSUL_REPORTS_FAILING
-    } initial_status; /* its Status */
+    } initial_status; /* the field "Status" of the check's definition */
 };
 
 struct hm_consul_registration {
-    char id[HM_HTTP_ID_MAX + 1];                         /* ID of the service */
-    struct hm_consul_check checks[HM_CONSUL_CHECKS_MAX]; /* also among the tags of `announce` */
+    char id[HM_HTTP_ID_MAX + 1]; /* ID of the service */
+    /* The checks, which are also encoded in the tags of `announce`. */
+    struct hm_consul_check checks[HM_CONSUL_CHECKS_MAX];
     uint32_t checks_count;
     struct hm_announce announce;
     struct hm_instance_view instance; /* the name, port and custom address */
@@ -27,8 +28,8 @@ struct hm_consul_registration {
 
 /* Why a registration is refused. */
 struct hm_consul_refusal {
-    unsigned http_status; /* 0: it is accepted */
-    char text[512];       /* a sentence without the final period */
+    unsigned http_status; /* status of the error response; 0: the request is accepted */
+    char text[512];       /* the error message: a sentence without the final period */
 };
 
 /* Reads a registration, whose tags are in `arena`. False: it is refused. */

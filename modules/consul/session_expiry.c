@@ -9,11 +9,12 @@
 /* Ending a session scans all keys, and only the writer limits their number. One pass therefore
  * scans about as many keys as take 20 ms, and the next pass starts sooner if sessions remain. */
 #define SCAN_KEYS    200000u
-#define SESSION_KEYS 1000u /* the cost of a proposal, in keys */
+#define SESSION_KEYS 1000u /* estimated cost of one proposal, as a number of keys read */
 #define AGAIN_MS     50u
 /* A longer lock delay is forged: genuine delays last up to a minute. */
-#define FORGED_MS   600000u
-#define NAMES_BYTES (256u << 10) /* key bytes per write; the write contains each key twice */
+#define FORGED_MS 600000u
+/* Maximum key bytes per write; the write contains each key twice. */
+#define NAMES_BYTES (256u << 10)
 
 struct timer {
     struct hm_id session;
@@ -24,7 +25,7 @@ struct timer {
 struct sessions {
     struct timer *timers; /* sorted by id */
     size_t count;
-    uint64_t term; /* the term in which the timers are valid */
+    uint64_t term; /* the Raft term in which the timers are valid */
     hm_ms scan_at;
 };
 

@@ -12,7 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PROBLEMS_BYTES_MAX (1u << 20) /* beyond this, other engines' entries are rebuilt */
+/* Maximum size of `problems`; beyond it, the entries of other engines are rebuilt. */
+#define PROBLEMS_BYTES_MAX (1u << 20)
 
 struct state {
     struct hm_buf problems; /* one line each: engine, container, reason; or the list's hash */
@@ -149,7 +150,8 @@ static bool replace_services(const struct target *target, const struct hm_contai
         HM_LOCAL(hm_buf, why);
         snprintf(text, sizeof text, "%.*s %.*s ", HM_TEXT(engine), HM_TEXT(item->container));
         if (!is_new && !strstr(hm_buf_text(&before), text)) {
-            continue; /* it was announced, and may have been withdrawn or changed since */
+            /* The service was announced before, and may have been withdrawn or changed since. */
+            continue;
         }
         bool is_announced = announce_service(target, item, is_privileged, &why);
         changed = changed || is_announced;

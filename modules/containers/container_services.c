@@ -13,11 +13,13 @@
 #include <string.h>
 #include <sys/pidfd.h>
 
-#define LABEL         "hivemind" /* further services: hivemind.ANYTHING */
-#define LABEL_MS      10000u
-#define NO_PORT       "1" /* placeholder for a label without a port */
-#define WRITE_PORT    "add the container port to the label, for example: shop 80"
-#define PUBLISHED_MAX 16u /* limit of the `containers` message */
+/* Name of the container label; further services use hivemind.ANYTHING. */
+#define LABEL      "hivemind"
+#define LABEL_MS   10000u
+#define NO_PORT    "1" /* placeholder for a label without a port */
+#define WRITE_PORT "add the container port to the label, for example: shop 80"
+/* Maximum number of published ports; a limit of the `containers` message. */
+#define PUBLISHED_MAX 16u
 #define WHY_BYTES_MAX 200u
 
 /* ---- parsing the engine's data ---- */
@@ -121,7 +123,7 @@ static void read_labels(struct hm_container *container, const json_t *labels)
     json_t *value;
     const char *project = hm_json_text_at(labels, "com.docker.compose.project");
     char name[sizeof container->name + 1];
-    char check[HM_TAG_BYTES_MAX + 1]; /* identifies the container to the node */
+    char check[HM_TAG_BYTES_MAX + 1]; /* the tag that identifies the container to the node */
     snprintf(name, sizeof name, "%s%s%s", project, *project ? "-" : "",
              *project ? hm_json_text_at(labels, "com.docker.compose.service") : container->name);
     snprintf(check, sizeof check, HM_CHECK_TAG "told id=container %s%s%s", container->name,
@@ -302,8 +304,9 @@ static enum hm_health find_fault(const struct hm_container *container,
                            "the container is paused"); /* otherwise it would keep its sessions */
         return HM_HEALTH_FAILING;
     }
+    /* The port needs no probe if the container is healthy or the node runs a check. */
     bool is_known =
-        strcmp(status, "healthy") == 0 || /* or the node runs its own check */
+        strcmp(status, "healthy") == 0 ||
         HM_FIND(announce->tags + 1, announce->tags_count - 1, tag,
                 hm_bytes_begin(hm_name_bytes(&tag->name), hm_bytes_of_text(HM_CHECK_TAG)));
     bool looks = container->stops_until || (port && !is_known && now >= label->open_until);
@@ -391,7 +394,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
         uint16_t port = label->wrong ? 0 : find_port(container, label, item);
         if (item->why.size == 0 && container->process < 0 && item->published_count == 0) {
             if (strcmp(state, "restarting") != 0) {
-                continue; /* it has never run */
+                continue; /* the container has never run */
             }
             item->why =
                 hm_bytes_of_text("the container exits immediately after starting; check its log");

@@ -5,12 +5,13 @@
 #include "modules/containers/messages.def"
 #include <hivemind/json.h>
 
-#define HM_LABELS_MAX 9u /* per container; the last entry reports that there are too many */
+/* Maximum labels per container; the last entry reports that there are too many. */
+#define HM_LABELS_MAX 9u
 
 /* A service that a label announces. */
 struct hm_container_label {
-    struct hm_announce
-        announce;      /* has the container port, or 0; the first tag identifies the container */
+    /* The parsed label. Its port is the container port, or 0; its first tag names the container. */
+    struct hm_announce announce;
     const char *wrong; /* the error in the label; NULL: none */
     /* The tag for the container's address in the network that --address specifies; NULL: none. */
     struct hm_name *address;
@@ -24,15 +25,16 @@ struct hm_container {
     const char *engine;    /* path of the engine's socket; empty: the default engine */
     struct hm_arena arena; /* memory of the parsed labels */
     struct hm_container_label labels[HM_LABELS_MAX];
-    uint32_t labels_count;    /* 0: the container was not inspected yet */
-    char listed[16];          /* state in the engine's last list */
-    hm_ms listed_at;          /* time of that list */
+    uint32_t labels_count;    /* number of `labels`; 0: the container was not inspected yet */
+    char listed[16];          /* the container's state in the engine's last list */
+    hm_ms listed_at;          /* time of the list that `listed` comes from */
     unsigned inspections_due; /* number of future lists that trigger an inspection */
     json_t *details;          /* the last inspection result */
-    json_t *network;          /* the last result for the running container that owns its network */
-    int pid;                  /* PID of the main process; 0: exited */
-    int process;              /* pidfd of that process; -1: exited */
-    hm_ms stops_until;        /* the container is stopping, and gets no new requests until then */
+    /* The last inspection result of the running container that owns this container's network. */
+    json_t *network;
+    int pid;           /* PID of the main process; 0: exited */
+    int process;       /* pidfd of the main process; -1: exited */
+    hm_ms stops_until; /* the container is stopping, and gets no new requests until then */
 };
 
 /* Returns true if the JSON object `labels` has a Hivemind label. Ignores the one-off containers

@@ -20,14 +20,17 @@
 
 #define ANSWER_BYTES_MAX (8u << 20) /* maximum size of an event, or of one container's details */
 #define ANSWER_MS        10000u     /* timeout of a request to the engine */
-#define LIST_MS          10000u     /* interval between lists; events report most changes sooner */
-#define PROBE_MS         1000u      /* interval between checks of the containers' ports */
-#define START_MS         20u        /* the same interval while an application is starting */
-#define PORTS_PER_PROBE  10u        /* open ports that are checked again in each PROBE_MS */
+/* Interval between requests for the container list; events report most changes sooner. */
+#define LIST_MS         10000u
+#define PROBE_MS        1000u /* interval between checks of the containers' ports */
+#define START_MS        20u   /* interval between port checks while an application is starting */
+#define PORTS_PER_PROBE 10u   /* open ports that are checked again in each PROBE_MS */
 
-#define LISTED_MAX 1024u /* services and problems in a message `containers` */
-#define CONTAINER_SERVICES_MAX \
-    880u /* see size_of; below the limit of a host, which has other services too */
+#define LISTED_MAX 1024u /* maximum number of services and problems in a `containers` message */
+#define CONTAINER_SERVICES_MAX                                                             \
+/* Maximum total size of the services, in the units of size_of; below the limit of a host, \
+ * which has other services too. */
+880u
 
 /* `since` includes the last second, because the engine may build the list before it subscribes
  * to events. */
@@ -35,9 +38,9 @@
     "/events?since=%llu&filters=%%7B%%22type%%22%%3A%%5B%%22container%%22%%2C%%22network%%22%%5D%" \
     "%7D"
 
-struct reader {
+    struct reader {
     struct hm_client *client;
-    const char *engine;        /* path of its socket */
+    const char *engine;        /* path of the engine's socket */
     const char *name;          /* the --engine path; empty: the default engine */
     int events;                /* connection of the event stream; -1: none */
     struct hm_buf event_bytes; /* incomplete event data */
@@ -244,7 +247,7 @@ static bool wait_readable(struct reader *reader, int fd)
     hm_ms now = hm_now_ms();
     (void)poll(wait, COUNT, reader->probe_at > now ? (int)(reader->probe_at - now) : 0);
     if (wait[NODE].revents) {
-        exit(EXIT_UNREACHABLE); /* systemd restarts the unit with the node */
+        exit(EXIT_UNREACHABLE); /* the node has stopped; systemd restarts this unit with the node */
     }
     if (wait[EVENT].revents) {
         read_events(reader);
@@ -314,7 +317,7 @@ static void refresh_list(struct reader *reader)
     size_t i;
     json_t *item;
     const hm_ms now = hm_now_ms();
-    reader->list_at = now + reader->list_ms; /* an event may advance this */
+    reader->list_at = now + reader->list_ms; /* an event may trigger an earlier list */
     if (reader->events < 0) {
         snprintf(path, sizeof path, EVENTS, (unsigned long long)hm_wall_ms() / 1000 - 1);
         reader->events = send_request(reader->engine, path);

@@ -30,7 +30,7 @@ static void report_lost_role(struct hm_module_ctx *ctx)
 static void advise_rotation(struct hm_module_ctx *, bool was_granted,
                             struct hm_revocation_advice *advice)
 {
-    if (was_granted) { /* the key is in the machine's files, not in the records */
+    if (was_granted) { /* the federation key is in the machine's files, not in the records */
         hm_buf_append_text(&advice->rotate_now, "the federation key");
     }
 }

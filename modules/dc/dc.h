@@ -14,15 +14,15 @@
 extern const struct hm_module hm_dc_module;
 
 enum {
-    HM_DC_PEER_REQUEST = 1, /* from another DC: dc_request, with a dc_reply as the reply */
-    HM_DC_ADD,              /* "OWN-NAME NAME,ADDRESS,PORT" */
-    HM_DC_REMOVE,           /* "1 NAME .." (--lost) or "0 NAME .."; no name: this DC leaves */
-    HM_DC_LIST,             /* replies with JSON from hm_dc_report_list */
-    HM_DC_OFFERS,           /* from another DC; dc_offers */
-    HM_DC_GIP_ADD,          /* "NAME SERVICE ADDRESS .." */
-    HM_DC_GIP_REMOVE,       /* "NAME" */
-    HM_DC_GIP_LIST,         /* replies with JSON */
-    HM_DC_DRAIN,            /* "1" drains this DC; "0" undrains it */
+    HM_DC_PEER_REQUEST = 1, /* from another DC; request: dc_request; reply: dc_reply */
+    HM_DC_ADD,              /* body: "OWN-NAME NAME,ADDRESS,PORT" */
+    HM_DC_REMOVE,  /* body: "1 NAME .." (--lost) or "0 NAME .."; without a name, this DC leaves */
+    HM_DC_LIST,    /* replies with JSON from hm_dc_report_list */
+    HM_DC_OFFERS,  /* from another DC; body: dc_offers */
+    HM_DC_GIP_ADD, /* body: "NAME SERVICE ADDRESS .." */
+    HM_DC_GIP_REMOVE, /* body: "NAME" */
+    HM_DC_GIP_LIST,   /* replies with JSON */
+    HM_DC_DRAIN,      /* body: "1" drains this DC; "0" undrains it */
 };
 
 /* Timeout for a change of the member list. */
@@ -33,8 +33,8 @@ struct hm_gips {
     struct hm_buf offers; /* the dc_offers message that is sent to other DCs */
     bool is_full;         /* some GIPs did not fit into `offers` */
     struct {
-        uint64_t name; /* hash of the name */
-        hm_ms since;   /* when it became healthy; HM_NEVER if unhealthy */
+        uint64_t name; /* hash of the GIP's name */
+        hm_ms since;   /* when the GIP became healthy; HM_NEVER if it is unhealthy */
     } health[HM_DC_GIPS_MAX];
     struct hm_addr *members; /* sorted addresses of this cluster's members */
     size_t members_count;
@@ -43,7 +43,7 @@ struct hm_gips {
 struct hm_gip_site {
     const struct hm_name *name;
     bool is_unreachable;
-    struct hm_dc_offers offers; /* its GIPs are sorted by name */
+    struct hm_dc_offers offers; /* the DC's offers, with the GIPs sorted by name */
 };
 
 /* Converts `text` to lower case in place and returns it. DC and GIP names are case-insensitive. */
@@ -73,7 +73,8 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
 
 #define HM_DC_JOBS_MAX  512u
 #define HM_DC_ADDRS_MAX 8u
-#define HM_DC_PEERS_MAX (2 * HM_DC_SITES_MAX) /* includes former members */
+/* Maximum number of tracked DCs, including former members. */
+#define HM_DC_PEERS_MAX (2 * HM_DC_SITES_MAX)
 #define HM_DC_TICK_MS   1000u
 
 /* A request to another DC, or a write that must be committed before a reply is sent. */
@@ -86,35 +87,38 @@ struct hm_dc_job {
     struct hm_buf incoming;                /* the incoming request */
     struct hm_buf outgoing;                /* the outgoing request, or the reply to a command */
     struct hm_name to;                     /* the destination DC */
-    struct hm_addr addrs[HM_DC_ADDRS_MAX]; /* its addresses */
+    struct hm_addr addrs[HM_DC_ADDRS_MAX]; /* addresses of the destination DC */
     uint32_t addrs_count;
     uint32_t attempts;
-    uint32_t at;     /* index of the address tried last */
-    uint8_t what;    /* enum hm_dc_what, or HM_DC_OFFERS */
-    uint32_t index;  /* for a promise: the bit in hm_dc_votes */
-    uint64_t change; /* change number, list number (compare) or hash (offers) */
+    uint32_t at;    /* index of the address tried last */
+    uint8_t what;   /* kind of request: enum hm_dc_what, or HM_DC_OFFERS */
+    uint32_t index; /* for a promise request: the DC's bit in hm_dc_votes */
+    /* Depending on `what`: the change number, the list number (comparison) or the hash of the
+     * offers. */
+    uint64_t change;
     hm_ms sent;
 };
 
 /* This node's view of another DC. */
 struct hm_dc_peer {
     struct hm_name name;
-    hm_ms since;           /* time of the first request */
+    hm_ms since;           /* time of the first request to this DC */
     hm_ms replied_at;      /* time of the last response; 0: never */
-    hm_ms back;            /* when it became reachable again */
-    hm_ms key_rejected_at; /* when it last rejected the federation key; 0: never */
-    hm_ms listed_at;       /* time of the last request to it as a member; 0: never */
+    hm_ms back;            /* when the DC became reachable again */
+    hm_ms key_rejected_at; /* when the DC last rejected the federation key; 0: never */
+    hm_ms listed_at;       /* time of the last request to the DC as a federation member; 0: never */
     hm_ms trip_ms;
-    uint64_t confirmed;   /* hash of the offers that it committed last; 0: unknown */
+    uint64_t confirmed;   /* hash of our offers that the DC committed last; 0: unknown */
     uint32_t at;          /* index of the address to try first */
     uint32_t offers_skip; /* added to `at` for offers, to skip nodes without a quorum */
-    hm_ms differs;        /* since when its list differs; 0 if it is the same */
-    bool elsewhere;       /* it is not in this federation */
+    hm_ms differs;  /* since when the DC's member list differs from ours; 0: the lists are equal */
+    bool elsewhere; /* the DC reports that it is not in this federation */
 };
 
 struct hm_dc {
-    struct hm_addr addr;                  /* dc.address */
-    struct hm_name near[HM_DC_SITES_MAX]; /* dc.near */
+    struct hm_addr addr; /* the setting dc.address */
+    /* The setting dc.near: preferred DCs for failover, in order. */
+    struct hm_name near[HM_DC_SITES_MAX];
     size_t near_count;
     struct hm_gips gips;
     hm_ms settled_at;
@@ -123,14 +127,15 @@ struct hm_dc {
     uint64_t quorum_write; /* empty write that confirms the quorum before offers are resent */
     struct hm_dc_job jobs[HM_DC_JOBS_MAX];
     struct hm_dc_peer sites[HM_DC_PEERS_MAX];
-    uint64_t seen; /* index of the federation record */
-    hm_ms since;   /* when this node first saw that index */
+    uint64_t seen; /* log index of the federation record */
+    hm_ms since;   /* when this node first saw the index `seen` */
     /* The membership change that an operator requested on this node. */
     struct {
-        uint64_t token; /* 0 if no change is in progress */
+        /* The request that waits for the membership change; 0: no change is in progress. */
+        uint64_t token;
         struct hm_dc_votes votes;
         uint64_t contacted; /* DCs already queried, with bits as in `votes` */
-        uint64_t list;      /* number of the proposed list */
+        uint64_t list;      /* number of the proposed member list */
         hm_ms until;
         bool is_written;
         char refusal[512];          /* why the change failed, or "" */

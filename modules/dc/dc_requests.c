@@ -72,8 +72,8 @@ void hm_dc_continue(struct hm_module_ctx *ctx)
     if (draft.index != dc->seen) {
         dc->seen = draft.index;
         dc->compare_at = 0;
-        dc->offer_at =
-            hm_min(dc->offer_at, now + HM_DC_TICK_MS); /* by then a new DC has the list */
+        /* After one tick, a new DC has received the member list. */
+        dc->offer_at = hm_min(dc->offer_at, now + HM_DC_TICK_MS);
         dc->since = now;
         hm_module_log(ctx, HM_LOG_INFO, "federation", "dc=%s state=%u list=%llu requester=%s",
                       own->name.text, own->state, (unsigned long long)own->list.number,
@@ -83,7 +83,7 @@ void hm_dc_continue(struct hm_module_ctx *ctx)
     if (dc->plan.token && now >= dc->plan.until && !*dc->plan.refusal) {
         uint64_t missing =
             is_ours ? dc->plan.votes.missing : 0; /* 0: the plan was never committed */
-        const struct hm_dc_site *unreachable =    /* may be missing from a forged record */
+        const struct hm_dc_site *unreachable =    /* a forged record may lack this DC */
             missing ? hm_dc_approver(own, (uint32_t)__builtin_ctzll(missing)) : NULL;
         if (unreachable) {
             dc->plan.unreachable = unreachable->name;
@@ -95,7 +95,8 @@ void hm_dc_continue(struct hm_module_ctx *ctx)
         end_plan(ctx, &draft);
     } else if (is_ours && !dc->plan.votes.missing) {
         hm_dc_decide(own, &draft.arena);
-    } else if (is_ours) { /* in parallel, because sequential requests would take too long */
+    } else if (is_ours) {
+        /* Request all promises in parallel, because sequential requests would take too long. */
         hm_dc_send_to_approvers(ctx, own, HM_DC_PROMISE,
                                 dc->plan.votes.missing & ~dc->plan.contacted);
         dc->plan.contacted |= dc->plan.votes.missing;
@@ -209,7 +210,7 @@ static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const ch
     for (text += *text != '\0';
          change.gone_count < HM_DC_SITES_MAX && sscanf(text, " %63s%n", word, &size) == 1;
          text += size) {
-        struct hm_name name = hm_name_of(word); /* a forged list may have capitals */
+        struct hm_name name = hm_name_of(word); /* a forged list may contain upper-case names */
         const struct hm_dc_site *site = HM_FIND(own->list.sites, own->list.sites_count, one,
                                                 hm_name_equal_nocase(&one->name, &name));
         bool is_exact = hm_dc_index_of(&own->list, &name) < own->list.sites_count;
@@ -257,7 +258,7 @@ void hm_dc_apply_command(struct hm_module_ctx *ctx, uint64_t token, uint32_t com
     (void)hm_dc_load(ctx, &draft);
     HM_LOCAL(hm_buf, why);
     uint64_t write = 0;
-    enum hm_status status = HM_DENIED; /* used if there is no write */
+    enum hm_status status = HM_DENIED; /* the reply's status if no write is started */
     snprintf(text, sizeof text, "%.*s", HM_TEXT(body));
     if (command == HM_DC_ADD) {
         write = add_site(ctx, token, hm_dc_lower(text), &status, &why);

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-#define SETTLE_MS 5000u /* wait at startup for healthy services to appear */
+#define SETTLE_MS 5000u /* time at startup for healthy services to appear */
 
 /* Handles the result of a write. After a conflict, the request is processed again. */
 static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *reply)

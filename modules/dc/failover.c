@@ -17,7 +17,7 @@
  * would stall the node until it considered the other DCs unreachable and deleted the records
  * again. */
 #define NEAR_WRITES_MAX 512u
-#define DELETIONS_MAX   256u /* the limit of one write */
+#define DELETIONS_MAX   256u /* maximum number of deletions in one write */
 
 hm_ms hm_dc_unreachable_ms(const struct hm_module_ctx *ctx, const struct hm_dc_peer *site)
 {
@@ -143,7 +143,7 @@ static void delete_records_of_removed_zone(struct hm_module_ctx *ctx)
         HM_LOCAL(hm_buf, limit);
         struct hm_bytes rest = record->key;
         struct hm_bytes zone = hm_text_word(&rest);
-        hm_buf_printf(&limit, "%.*s!", HM_TEXT(zone)); /* follows all keys "ZONE NAME" */
+        hm_buf_printf(&limit, "%.*s!", HM_TEXT(zone)); /* sorts after all keys "ZONE NAME" */
         size_t end =
             hm_max(hm_module_records_after(records, &scope, hm_buf_view(&limit)), index + 1);
         bool is_removed = !hm_role_record(ctx, HM_SCOPE_ZONES, zone);
@@ -216,7 +216,7 @@ struct pass {
 /* The addresses that are available for one GIP. */
 struct choice {
     struct hm_gip_addrs own;
-    struct hm_gip_addrs other; /* not empty if the GIP fails over */
+    struct hm_gip_addrs other; /* addresses in another DC; not empty if the GIP fails over */
     bool is_removed;           /* the GIP is being deleted */
     bool is_served;            /* the GIP exists and its zone supports GIPs */
     bool is_last_resort;       /* no DC has a healthy instance, and unhealthy addresses are used */

@@ -112,7 +112,8 @@ static void adopt_list(struct hm_dc_record *own, const struct hm_dc_list *list,
  * older list must not make it a member again. */
 static bool is_new(const struct hm_dc_record *own, const struct hm_dc_list *list)
 {
-    if (own->state == HM_DC_INVITED) { /* it may have left unilaterally, with a higher number */
+    /* This DC may have left unilaterally, with a higher list number. */
+    if (own->state == HM_DC_INVITED) {
         return compare_lists(list, &own->plan) > 0;
     }
     const struct hm_dc_list *left =
@@ -158,7 +159,7 @@ void hm_dc_learn_addrs(struct hm_dc_record *own, const struct hm_dc_list *list,
                        const struct hm_name *name)
 {
     uint32_t index = hm_dc_index_of(&own->list, name);
-    uint32_t theirs = hm_dc_index_of(list, name); /* differs only in a forged list */
+    uint32_t theirs = hm_dc_index_of(list, name); /* differs from `index` only in a forged list */
     if (hm_dc_same_list(list, &own->list) && index < own->list.sites_count &&
         theirs < list->sites_count) {
         own->list.sites[index] = list->sites[theirs];
@@ -347,7 +348,7 @@ void hm_dc_decide(struct hm_dc_record *own, struct hm_arena *arena)
     struct hm_dc_list plan = own->plan;
     bool stays = list_contains(&plan, &own->name) || plan.sites_count == 0;
     adopt_list(own, &plan, arena);
-    if (!stays) { /* until another DC has the new list */
+    if (!stays) { /* this DC is leaving, until another DC has the new list */
         own->list = plan;
         own->state = HM_DC_LEAVING;
     }

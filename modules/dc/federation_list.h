@@ -61,12 +61,12 @@ void hm_dc_learn_addrs(struct hm_dc_record *own, const struct hm_dc_list *list,
 
 /* A membership change that an operator requested. */
 struct hm_dc_change {
-    uint64_t number;              /* higher than all earlier changes by this DC */
+    uint64_t number;              /* change number; higher than all earlier changes by this DC */
     const struct hm_dc_site *add; /* the DC to add; NULL to remove `gone` */
     const struct hm_name *gone;
     size_t gone_count;
     size_t elsewhere; /* how many of `gone` report that they are not members */
-    bool lost;        /* do not contact `gone`; if that is all DCs, leave alone */
+    bool lost; /* do not contact the DCs in `gone`; if these are all DCs, leave unilaterally */
 };
 /* Stores a proposed change in `own->plan`; the other DCs must then approve it. On failure, `why`
  * contains the reason and `own` is unchanged. */

@@ -25,23 +25,25 @@ bool hm_gip_read(struct hm_bytes *text, struct hm_gip *out);
 #define HM_DC_LOCAL_CHALLENGES_SCOPE "nginx" HM_CHALLENGES_SCOPE_SUFFIX
 
 /* Service name that marks a removed GIP. The GIP is deleted once its DNS records are gone. */
-#define HM_GIP_REMOVED    "-"
-#define HM_GIP_OFFERS     "offers " /* record key prefix, followed by a DC name */
-#define HM_GIP_WRITE_MS   4000u
-#define HM_GIP_OFFERS_MAX (56u << 10) /* for the items of a dc_offers message; fits a request */
-#define HM_GIP_OFFER_MAX  (4u << 10)  /* for its challenges, so that they leave space for GIPs */
-#define HM_GIP_NAME_MAX   254u
-#define HM_DC_DNS_SCOPE   "dc" HM_DNS_SCOPE_SUFFIX
-#define HM_DC_DRAINED     "drained"
+#define HM_GIP_REMOVED  "-"
+#define HM_GIP_OFFERS   "offers " /* record key prefix, followed by a DC name */
+#define HM_GIP_WRITE_MS 4000u
+/* Maximum size of all items of a dc_offers message, so that it fits into a request. */
+#define HM_GIP_OFFERS_MAX (56u << 10)
+/* Maximum size of the challenges in a dc_offers message, so that they leave space for GIPs. */
+#define HM_GIP_OFFER_MAX (4u << 10)
+#define HM_GIP_NAME_MAX  254u
+#define HM_DC_DNS_SCOPE  "dc" HM_DNS_SCOPE_SUFFIX
+#define HM_DC_DRAINED    "drained"
 
 struct hm_gip_addrs {
     struct hm_addr items[HM_GIP_ADDRS_MAX]; /* IPv4 first, sorted */
     size_t count;
-    bool is_given;                       /* set by --address, or VIPs */
+    bool is_given;                       /* the addresses were set by --address, or are VIPs */
     const struct hm_module_ctx *vips_of; /* not NULL if the addresses are local VIPs */
     bool needs_ipv4; /* the VIPs are IPv6-only, so add the hosts' IPv4 addresses */
     bool is_healthy;
-    bool has_all; /* includes unhealthy instances */
+    bool has_all; /* `items` also includes the addresses of unhealthy instances */
 };
 
 struct hm_bytes hm_gip_record(const struct hm_module_ctx *ctx, const char *scope, const char *key);

@@ -13,7 +13,7 @@
 #define VIP_ROLE             "vip"
 #define VIP_SCOPE            VIP_ROLE HM_FLOATING_SCOPE_SUFFIX
 #define MESSAGE_BYTES_MAX    (60u << 10)
-#define PROBLEMS_MAX         16u /* reported for one DC */
+#define PROBLEMS_MAX         16u /* maximum number of problems reported for one DC */
 #define CHALLENGES_KEY       "remote"
 #define CHALLENGES_BYTES_MAX (16u << 10) /* maximum size of the responses from all other DCs */
 

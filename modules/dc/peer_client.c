@@ -1,7 +1,8 @@
 /* Sends requests to other data centers (DCs). */
 #include "modules/dc/dc.h"
 
-#define REQUEST_MS 6000u /* six round trips of one second each */
+/* Timeout of a request to another DC: six round trips of one second each. */
+#define REQUEST_MS 6000u
 
 void hm_dc_job_fini(struct hm_dc_job *job)
 {
@@ -83,7 +84,8 @@ void hm_dc_send_to_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
                                     .list = own->list};
     const struct hm_dc_site *added =
         what == HM_DC_PROMISE ? hm_dc_approver(own, own->list.sites_count) : NULL;
-    uint32_t index = hm_dc_index_of(&own->list, &own->name); /* a forged list may lack this DC */
+    /* A forged member list may lack this DC. */
+    uint32_t index = hm_dc_index_of(&own->list, &own->name);
     /* The members must be able to reach the new DC, and the new DC must reach the requester. */
     if (added && index < own->list.sites_count) {
         request.reach = (struct hm_dc_site *)(added == site ? &own->list.sites[index] : added);

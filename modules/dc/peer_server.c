@@ -107,7 +107,7 @@ static void apply_peer_reply(struct hm_module_ctx *ctx, const struct hm_dc_job *
             bool is_same = hm_dc_same_list(list, &own->list);
             site->differs = is_same ? 0 : site->differs ? site->differs : site->replied_at;
             site->elsewhere = list->federation != own->list.federation;
-            if (site->elsewhere) { /* discard its offers */
+            if (site->elsewhere) { /* the DC is in another federation: discard its offers */
                 HM_LOCAL(hm_buf, nothing);
                 hm_dc_offers_encode(&(struct hm_dc_offers){.from = job->to}, &nothing);
                 hm_gips_store_offers(ctx, &own->list, hm_buf_view(&nothing));
@@ -146,7 +146,7 @@ void hm_dc_on_peer_reply(struct hm_module_ctx *ctx, uint64_t number, const struc
         if (job->what == HM_DC_OFFERS) {
             site->offers_skip = (job->at + 1 + count - site->at % count) % count;
         } else if (site->at % count ==
-                   job->at) { /* otherwise another request has already advanced it */
+                   job->at) { /* otherwise another request has already advanced `site->at` */
             site->at = job->at + 1;
         }
         site->key_rejected_at =

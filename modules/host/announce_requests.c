@@ -7,8 +7,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define UNDRAINS_MAX   64u
-#define UNDRAIN_MS_MAX 50000u /* below the time limit for a reply */
+#define UNDRAINS_MAX 64u
+/* Maximum wait of an undrain request; below the time limit for a reply. */
+#define UNDRAIN_MS_MAX 50000u
 /* Time for other nodes to learn of the result, after the check has passed. */
 #define REPORT_MS 1000u
 
@@ -251,7 +252,8 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
         struct hm_host_service *own = services->items[i - 1];
         if (!is_fixed(own) && is_meant(host, own, requested)) {
             kept = kept || own->expires == HM_NEVER;
-            addr = announced == 1 ? hm_host_addr(host, &own->service) : addr; /* the only one */
+            /* Record the address if only one instance is withdrawn. */
+            addr = announced == 1 ? hm_host_addr(host, &own->service) : addr;
             hm_host_set_drained(host, own, host->drain_all);
             hm_host_services_take(services, own);
             hm_host_service_free(own);
@@ -326,7 +328,7 @@ static enum hm_status handle_drain(struct hm_host *host, const struct hm_host_re
 {
     const struct hm_host_services *services = &host->settings.services;
     const bool draining = requested->what == HM_DRAIN;
-    struct hm_addr addr = {0}; /* of the only one */
+    struct hm_addr addr = {0}; /* address of the instance, if only one matches */
     size_t matching = 0;
     for (size_t i = 0; i < services->count; i++) {
         struct hm_host_service *own = services->items[i];

@@ -15,23 +15,25 @@ struct hm_check {
     struct hm_checks *checks;
     struct hm_check *next;
     struct hm_check *further;  /* the next check of the same service; NULL: none */
-    struct hm_check_plan plan; /* owns its texts; those of further checks follow */
+    struct hm_check_plan plan; /* owns its strings; the plans of further checks follow it */
     struct hm_name name;
     struct hm_addr addr;
     uint32_t number; /* sequence number of this check */
     enum hm_health health;
-    enum hm_health reported;    /* last reported health; HM_HEALTH_UNKNOWN: none yet */
-    bool listening;             /* result of the last port scan, for a plan with `listens` */
-    bool waits;                 /* waiting for a pass after hm_check_wait */
-    char why[320];              /* id and reason of the last failure; empty: none */
-    hm_ms well_at;              /* time of the last pass, or of creation */
-    uint32_t passes;            /* in a row */
-    uint32_t fails;             /* in a row */
-    struct hm_probe *probe;     /* NULL: none runs */
-    struct hm_command_run *run; /* NULL: none runs; never set together with `probe` */
-    int killed;                 /* from hm_command_cancel: a command that may still run; -1: none */
-    hm_ms next_at;              /* when to start the next probe or command */
-    hm_ms deadline;             /* deadline of the running probe or command */
+    enum hm_health reported; /* last reported health; HM_HEALTH_UNKNOWN: none yet */
+    bool listening;          /* result of the last port scan, for a plan with `listens` */
+    bool waits;              /* hm_check_wait was called, and the check has not passed since */
+    char why[320];           /* id and reason of the last failure; empty: none */
+    hm_ms well_at;           /* time of the last pass, or of creation */
+    uint32_t passes;         /* number of consecutive passes */
+    uint32_t fails;          /* number of consecutive failures */
+    struct hm_probe *probe;  /* the running probe; NULL: none */
+    /* The running command; NULL: none; never set together with `probe`. */
+    struct hm_command_run *run;
+    /* Descriptor from hm_command_cancel for a killed command that may still run; -1: none. */
+    int killed;
+    hm_ms next_at;  /* when to start the next probe or command */
+    hm_ms deadline; /* deadline of the running probe or command */
 };
 
 /* ---- settings ---- */
@@ -389,7 +391,8 @@ void hm_check_wait(struct hm_check *check, bool waits)
         check->waits = waits && hm_module_io(check->checks->ctx) && !check->plan.reported &&
                        !(check->plan.listens && check->health == HM_HEALTH_UNKNOWN);
         if (check->waits) {
-            cancel_check(check); /* the service may have answered it before the wait */
+            /* The running check may have been answered before the wait began. */
+            cancel_check(check);
             check->next_at = hm_module_now(check->checks->ctx);
         }
     }
@@ -514,7 +517,8 @@ static void start_check(struct hm_check *check, hm_ms now)
         return;
     }
     if (!has_ended(check, 0)) {
-        if (now < check->deadline + check->plan.timeout_ms) { /* it was killed just now */
+        /* The command was killed only recently. */
+        if (now < check->deadline + check->plan.timeout_ms) {
             check->next_at = now + DYING_MS;
         } else {
             handle_result(check, false, "the command did not exit after SIGKILL");

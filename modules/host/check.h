@@ -14,7 +14,7 @@
 struct hm_check_plan {
     bool reported;              /* a TTL check: the application reports at least every every_ms */
     bool here;                  /* the application listens on the loopback address */
-    uint16_t port;              /* 0: the service's port */
+    uint16_t port;              /* port to check; 0: the service's port */
     const char *id;             /* name of the check, if there are several; may be NULL */
     uint32_t gone_ms;           /* deregister the service after failing this long; 0: never */
     struct hm_check_plan *next; /* the service's next check, or NULL; all must pass */
@@ -26,8 +26,8 @@ struct hm_check_plan {
     uint32_t status;            /* expected HTTP status; 0: any of 2xx and 3xx */
     uint32_t every_ms;
     uint32_t timeout_ms;
-    uint32_t fall; /* failures in a row after which a healthy service counts as failing */
-    uint32_t rise; /* passes in a row after which a failing service counts as healthy */
+    uint32_t fall; /* consecutive failures after which a healthy service counts as failing */
+    uint32_t rise; /* consecutive passes after which a failing service counts as healthy */
 };
 
 struct hm_check;

@@ -21,7 +21,7 @@
 
 struct hm_command_run {
     const struct hm_module_io *io;
-    pid_t pid;   /* 0: hivemind-checks runs the command */
+    pid_t pid;   /* PID of the command; 0: hivemind-checks runs the command */
     int process; /* pidfd, or connection to hivemind-checks: readable when the command has ended */
     int output;  /* read end of the pipe for stdout and stderr; -1: hivemind-checks has it */
     struct hm_module_watch *process_watch;
@@ -71,7 +71,8 @@ bool hm_command_has_ended(int cancelled, int wait_ms)
     if (poll(&wait, 1, wait_ms) <= 0) {
         return false;
     }
-    (void)waitid(P_PIDFD, (id_t)cancelled, &end, WEXITED); /* fails for a connection */
+    /* Fails harmlessly if `cancelled` is a connection, not a pidfd. */
+    (void)waitid(P_PIDFD, (id_t)cancelled, &end, WEXITED);
     close(cancelled);
     return true;
 }
@@ -182,12 +183,12 @@ static int start_here(struct hm_command_run *run, const char *command, const str
     run->process = pidfd_open(run->pid, 0);
     if (run->process < 0) {
         error = errno;
-        kill(-run->pid, SIGKILL); /* its end would go unnoticed */
+        kill(-run->pid, SIGKILL); /* without a pidfd, the command's exit would go unnoticed */
         waitpid(run->pid, NULL, 0);
         close(ends[0]);
         return error;
     }
-    (void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* only our end of the pipe */
+    (void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* only the read end is non-blocking */
     run->output = ends[0];
     run->output_watch =
         run->io->watch(run->io->context, run->output, HM_WATCH_READ, on_output, run);

@@ -17,10 +17,10 @@ enum hm_http_progress {
 
 /* State of the parser; all zero at the start. */
 struct hm_http_answer {
-    uint16_t status; /* 100 to 999 once the status line has been read */
+    uint16_t status; /* HTTP status: 100 to 999 once the status line has been read */
     uint8_t size;
-    char line[HM_HTTP_LINE_BYTES + 1]; /* the start of the present line: `size` bytes */
-    uint32_t bytes;                    /* <= HM_HTTP_HEADER_BYTES_MAX */
+    char line[HM_HTTP_LINE_BYTES + 1]; /* the first `size` bytes of the current line */
+    uint32_t bytes; /* header bytes read so far; at most HM_HTTP_HEADER_BYTES_MAX */
 };
 
 /* Parses the next bytes, in pieces of any size (RFC 9112, sections 2.2, 4 and 5). Interim answers

@@ -22,7 +22,7 @@ struct hm_probe {
     struct hm_tls *tls; /* NULL: plain HTTP or TCP */
     uint32_t status;    /* expected HTTP status; 0: any of 2xx and 3xx */
     struct hm_buf request;
-    size_t sent; /* bytes of the request; <= request.size */
+    size_t sent; /* bytes of `request` sent so far */
     struct hm_http_answer answer;
     hm_probe_done *done;
     void *user;

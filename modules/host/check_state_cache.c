@@ -111,6 +111,7 @@ bool hm_host_decide_passed(struct hm_host *host)
     host->undecided = false;
     hm_host_restore_temporary(host, joined);
     presume_passed(host, joined);
-    hm_checks_tick(&host->checks, hm_module_now(host->ctx)); /* temporary services are new */
+    /* Start the checks of the restored temporary services. */
+    hm_checks_tick(&host->checks, hm_module_now(host->ctx));
     return true;
 }

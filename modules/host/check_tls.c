@@ -60,7 +60,7 @@ struct hm_tls *hm_tls_open(int fd, const char *host, const char **why)
     }
     if (host) {
         library->SSL_ctrl(tls->ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
-                          (void *)host); /* copied */
+                          (void *)host); /* OpenSSL copies the name */
     }
     library->SSL_set_connect_state(tls->ssl);
     return tls;

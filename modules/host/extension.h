@@ -12,16 +12,16 @@
  * another module, so the role passes this table. */
 struct hm_host_functions {
     struct hm_addr (*addr)(const struct hm_host *host,
-                           const struct hm_service *service); /* hm_host_addr */
+                           const struct hm_service *service); /* see hm_host_addr */
     struct hm_host_service *(*announce)(struct hm_host *host, const struct hm_service *service,
                                         bool is_privileged, enum hm_status *status,
-                                        struct hm_buf *why); /* hm_host_announce */
+                                        struct hm_buf *why); /* see hm_host_announce */
     /* Sets the result of the service's externally reported check. */
     void (*report_health)(struct hm_host_service *own, enum hm_health health, const char *why);
     /* Removes a service from the host, and frees it. */
     void (*remove)(struct hm_host *host, struct hm_host_service *own);
     void (*forget_unused_drains)(struct hm_host *host,
-                                 const struct hm_name *name); /* hm_host_forget_unused_drains */
+                                 const struct hm_name *name); /* see hm_host_forget_unused_drains */
 };
 
 /* Every field is required. The hooks run on the node's thread. */
@@ -32,7 +32,7 @@ struct hm_host_extension {
      * changed; the role then publishes them. Any status except HM_OK rejects the request. */
     enum hm_status (*request)(struct hm_host *host, const struct hm_host_functions *functions,
                               struct hm_bytes body, bool is_privileged, bool *changed);
-    void (*reload)(struct hm_host *host); /* the configured services may have changed */
+    void (*reload)(struct hm_host *host); /* called when the configured services may have changed */
     void (*status)(struct hm_host *host); /* adds fields to `hivemind status` */
     void (*fini)(struct hm_host *host);
 };

@@ -15,20 +15,22 @@ struct hm_undrain {
 
 struct hm_host {
     struct hm_module_ctx *ctx;
-    struct hm_host_settings settings; /* its services include those announced by command */
+    /* Its services also include the services announced by command. */
+    struct hm_host_settings settings;
     struct hm_checks checks;
-    bool drain_all;                        /* services that are announced later are drained, too,
-                                              until an undrain of all */
+    /* The whole host is drained, including services announced later, until all services are
+     * undrained. */
+    bool drain_all;
     struct hm_drained_service *exceptions; /* services whose state differs from `drain_all` */
-    uint32_t exceptions_count;             /* <= HM_HOST_SERVICES_MAX */
+    uint32_t exceptions_count;             /* at most HM_HOST_SERVICES_MAX */
     struct hm_undrain *undrains;           /* undrain requests that wait for a check */
     size_t undrain_count;
-    struct hm_buf passed;                      /* the last stored node_passed message */
-    uint64_t machine_start;                    /* changes with every boot of the machine */
-    struct hm_buf temporary;                   /* the last stored node_temporary message */
-    struct hm_buf announced;                   /* the last stored node_announcements message */
-    struct hm_buf refusals;                    /* message refusals; or empty */
-    const struct hm_host_extension *extension; /* NULL: not installed */
+    struct hm_buf passed;    /* the last stored node_passed message */
+    uint64_t machine_start;  /* changes with every boot of the machine */
+    struct hm_buf temporary; /* the last stored node_temporary message */
+    struct hm_buf announced; /* the last stored node_announcements message */
+    struct hm_buf refusals;  /* the last encoded `refusals` message; empty: none */
+    const struct hm_host_extension *extension; /* NULL if the extension's module is not installed */
     void *extension_state;
     /* Some services passed, or were temporary, before the restart; nothing is published until it is
      * known whether this node is still the same member. Set only at the start: a change report
@@ -41,7 +43,7 @@ struct hm_host {
 struct hm_host_request {
     const struct hm_message *message;
     uint64_t token;
-    bool is_owners; /* hm_request_is_privileged */
+    bool is_owners; /* the request is privileged; see hm_request_is_privileged */
 };
 
 /* Publishes the host's current services. Returns the config version that contains them. */

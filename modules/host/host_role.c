@@ -11,7 +11,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define UNDECIDED_MS 50u /* interval for checking whether this is still the same member */
+/* Polling interval while it is unknown whether the restarted node is still the same member. */
+#define UNDECIDED_MS 50u
 
 #define FIRST_VERSION 1u /* version of the host config, after each start of the node */
 
@@ -30,7 +31,7 @@ uint64_t hm_host_publish(struct hm_host *host)
 {
     if (host->undecided) {
         HM_ASSERT(host->version == 0);
-        return FIRST_VERSION; /* will contain every change made until then */
+        return FIRST_VERSION; /* the first version will contain every change made until then */
     }
     const struct hm_host_services *services = &host->settings.services;
     HM_AUTO_FREE struct hm_service *list = hm_alloc(services->count + 1, sizeof *list);
@@ -183,7 +184,7 @@ static void carry_announcements(struct hm_host *host, struct hm_host_services *b
         } else {
             struct hm_host_service was = *own;
             own->check = NULL;
-            hm_host_carry_over(host, &was, own); /* the host may have another address */
+            hm_host_carry_over(host, &was, own); /* the host's address may have changed */
             own->service.draining = was.service.draining;
             hm_check_free(was.check);
             hm_host_services_take(before, own);

@@ -63,7 +63,8 @@ static void collect_output(pid_t pid, int output, int connection)
     struct pollfd wait[] = {
         {pidfd_open(pid, 0), POLLIN, 0}, {output, POLLIN, 0}, {connection, POLLIN, 0}};
     while (poll(wait, 3, -1) > 0 && !wait[GIVEN_UP].revents) {
-        bool ended = wait[ENDED].revents; /* all its output is then in the pipe */
+        /* Once the command has exited, all its output is in the pipe. */
+        bool ended = wait[ENDED].revents;
         char piece[4096];
         ssize_t got = read(output, piece, sizeof piece);
         size_t kept = hm_min((size_t)(got > 0 ? got : 0), sizeof end.output_text - 1 - size);
@@ -101,7 +102,7 @@ static void serve_command(const struct hm_settings *settings, int connection)
         hm_child_process_start_check(command, &request.service, &request.addr, ends[1], &pid) ==
             0) {
         close(ends[1]);
-        (void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* only our end of the pipe */
+        (void)fcntl(ends[0], F_SETFL, O_NONBLOCK); /* only the read end is non-blocking */
         collect_output(pid, ends[0], connection);
     }
 }

@@ -10,11 +10,16 @@
 #include <stdio.h>
 #include <string.h>
 
-#define VHOSTS_MAX \
-    4096u /* virtual hosts of all services together: the most that one request may claim */
-#define BYTES_MAX (900u << 10) /* size of all services in one write, which has at most 1 MiB */
+#define VHOSTS_MAX                                                                         \
+/* Maximum number of virtual hosts of all services together: the most that one request may \
+ * claim. */
+4096u
+#define BYTES_MAX                                                                   \
+    (900u << 10) /* maximum size of all services in one write, whose limit is 1 MiB \
+                  */
 
-static struct hm_bytes lower_copy(struct hm_bytes text)
+    static struct hm_bytes
+    lower_copy(struct hm_bytes text)
 {
     uint8_t *copy = hm_alloc(text.size + 1, 1);
     for (size_t i = 0; i < text.size; i++) {

@@ -7,13 +7,13 @@
 #define HM_HOST_WEIGHT_DEFAULT 100u
 
 struct hm_host_service {
-    struct hm_service service; /* owns its lists and texts; its health is that of `check` */
-    struct hm_addr address;    /* custom address, with port 0; none: the host's addresses */
-    char *place;               /* "a.yaml:12" for a service of the configuration; NULL: announced by
-                                  command */
-    uint32_t ttl_s;            /* TTL of the announcement; 0: it does not expire */
-    hm_ms expires;             /* HM_NEVER: it does not expire */
-    struct hm_check_plan plan; /* owns its texts */
+    struct hm_service service; /* owns its lists and strings; its health comes from `check` */
+    struct hm_addr address; /* custom address, with port 0; if unset, the host's addresses apply */
+    char *place;            /* "a.yaml:12" for a service of the configuration; NULL: announced by
+                               command */
+    uint32_t ttl_s;         /* TTL of the announcement; 0: it does not expire */
+    hm_ms expires;          /* expiry time of the announcement; HM_NEVER: it does not expire */
+    struct hm_check_plan plan; /* the health check's settings; owns its strings */
     struct hm_check *check;    /* NULL: the service has no check, or the check has not been
                                   started */
 };

@@ -12,7 +12,7 @@ struct hm_host_settings {
     struct hm_host_services services;
     struct hm_label tags[HM_TAGS_MAX];
     uint32_t tags_count;
-    struct hm_address addresses[HM_HOST_ADDRESSES_MAX]; /* their port is 0 */
+    struct hm_address addresses[HM_HOST_ADDRESSES_MAX]; /* IP addresses of the host, with port 0 */
     uint32_t addresses_count;
 };
 

@@ -34,8 +34,9 @@ struct hosts {
     /* Used only by the node's thread: */
     char *path;
     void (*wait_for_readers)(void);
-    struct file_version loaded;   /* the version that was read last, even if reading failed */
-    struct file_version previous; /* the version at the previous tick */
+    /* The version of the file that was read last, even if reading failed. */
+    struct file_version loaded;
+    struct file_version previous; /* the version of the file at the previous tick */
     bool is_logged;               /* the current table has been logged */
 };
 

@@ -3,10 +3,11 @@
 
 #include <hivemind/base.h>
 
-#define HM_HOSTS_RECORDS_MAX 50000u /* bounds the time for which a reload blocks the node */
+/* Maximum number of records; bounds the time for which a reload blocks the node. */
+#define HM_HOSTS_RECORDS_MAX 50000u
 
 struct hm_hosts_record {
-    struct hm_bytes name; /* in wire format and lower case */
+    struct hm_bytes name; /* owner name in wire format and lower case */
     uint16_t type;        /* A, AAAA or PTR */
     struct hm_bytes data;
 };
@@ -15,7 +16,7 @@ struct hm_hosts_table {
     struct hm_hosts_record *records; /* sorted, without duplicates */
     size_t count;
     size_t invalid_lines;      /* lines with an invalid address, an invalid name or no name */
-    size_t first_invalid_line; /* counted from 1; 0: none */
+    size_t first_invalid_line; /* line number, counted from 1; 0: all lines are valid */
     struct hm_arena arena;     /* owns the names and the data */
 };
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <strings.h>
 
-#define NAMED_MAX      4u /* instances or nodes that one problem names */
+#define NAMED_MAX      4u /* maximum number of instances or nodes listed in one problem */
 #define LOST_NAMES_MAX 1024u
 
 struct report {

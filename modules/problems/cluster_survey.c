@@ -5,7 +5,8 @@
 #include "core/state/members.h"
 
 #define ROLE_TIMEOUT_MS 2000u
-#define EVENT_PAGES_MAX 16u /* the retained events need 4 pages unless the events are large */
+/* Maximum pages of events to fetch; the retained events need 4 pages unless they are large. */
+#define EVENT_PAGES_MAX 16u
 
 struct hm_bytes hm_cluster_survey_status_field(const struct hm_cluster_survey *survey,
                                                const char *key)

@@ -12,9 +12,10 @@ struct hm_failed_node {
     struct hm_name name;
     uint64_t index;   /* index of the event that removed the node; 0: the node has not failed */
     uint64_t time_ms; /* time of that event, in Unix milliseconds */
-    struct hm_label *roles; /* none for a lite client */
+    struct hm_label *roles; /* the node's roles; empty for a lite client */
     uint32_t role_count;
-    struct hm_name *services; /* as last committed; none if that event is no longer retained */
+    /* The node's last committed services; empty if that event is no longer retained. */
+    struct hm_name *services;
     uint32_t service_count;
 };
 
@@ -24,7 +25,8 @@ struct hm_node_history {
     struct hm_index by_name;
     struct hm_failed_node *items;
     size_t count;
-    json_t *service_updates; /* lower-case service name: index of the last change by a live host */
+    /* Maps a lower-case service name to the log index of its last change by a live host. */
+    json_t *service_updates;
     struct hm_arena arena;
 };
 

@@ -9,7 +9,7 @@ json_t *hm_query_cluster_problems(struct hm_control_client *client, hm_ms timeou
                                   bool is_control_unreachable)
 {
     HM_LOCAL(hm_loader, loader);
-    HM_LOCAL(hm_buf, complaints); /* the node reports unusable modules when it starts */
+    HM_LOCAL(hm_buf, complaints); /* discarded: the node reports unusable modules when it starts */
     struct hm_control_sides modules = {0};
     hm_loader_add_defaults(&loader);
     hm_loader_control_sides(&loader, &modules, &complaints);

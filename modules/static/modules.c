@@ -30,7 +30,8 @@ __attribute__((constructor)) static void choose_sources(void)
     (void)__nss_configure_lookup("hosts", "files dns");
     (void)__nss_configure_lookup("passwd", "files");
     (void)__nss_configure_lookup("group", "files");
-    (void)__nss_configure_lookup("protocols", "files"); /* ldns, for WKS records */
+    /* ldns looks up protocols for WKS records. */
+    (void)__nss_configure_lookup("protocols", "files");
     (void)__nss_configure_lookup("services", "files");
 }
 

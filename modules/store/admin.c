@@ -6,7 +6,8 @@
 
 #include <sys/stat.h>
 
-#define COMMIT_MS 10000 /* the role waits for the commit of each change */
+/* Request timeout; long, because the role waits for the commit of each change. */
+#define COMMIT_MS 10000
 
 #define BACKUP_DIRECTORY "/var/backups/hivemind" /* directory of `hivemind backup` */
 #define GZIP_EMPTY_BYTES 20

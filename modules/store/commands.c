@@ -18,8 +18,8 @@
 #define WAIT_MS          6000u
 #define FOLLOW_MS        20000u /* long-poll timeout */
 #define IMPORTED_AT_ONCE 200u
-#define COLUMNS_MAX      32 /* columns shown for a query */
-#define GONE_MAX         9u /* deleted cursor rows to skip while paginating */
+#define COLUMNS_MAX      32 /* maximum number of columns shown for a query */
+#define GONE_MAX         9u /* maximum number of deleted cursor rows to skip while paginating */
 
 /* ---- requests ---- */
 
@@ -521,8 +521,8 @@ static int run_import(struct hm_cli *cli)
             json_auto_t *json = json_loadb(text, (size_t)size, 0, &error);
             if (hm_store_json_change(json, &arena, &changes[count])) {
                 const json_t *until = json_object_get(json_object_get(json, "row"), "until");
-                if (hm_until_ms(until) <
-                    (int64_t)hm_wall_ms() + WAIT_MS) { /* or expires during the write */
+                /* Also skip rows that would expire during the write. */
+                if (hm_until_ms(until) < (int64_t)hm_wall_ms() + WAIT_MS) {
                     (void)hm_cli_error(cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
                                        HM_TEXT(changes[count].key));
                     continue;

@@ -6,7 +6,8 @@
 #include <hivemind/json.h>
 #include <hivemind/records.h>
 
-#define DATASETS_MAX 8192u /* a dropped dataset keeps its record */
+/* Maximum number of dataset records; a dropped dataset keeps its record. */
+#define DATASETS_MAX 8192u
 
 static const struct hm_scope_rules scopes[] = {
     {.name = HM_STORE_SCOPE, .records_max = DATASETS_MAX},

@@ -5,8 +5,9 @@
 #include <hivemind/base.h>
 
 #define TEXT_MAX HM_STORE_SORTED_BYTES
-#define MORE     5 /* digits added when no position is left: 33 million positions */
-#define RANDOM   4 /* random digits at the end */
+/* Digits appended when no position is left between two items; adds 33 million positions. */
+#define MORE   5
+#define RANDOM 4 /* number of random digits at the end of a position */
 
 static const char digits[] = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 

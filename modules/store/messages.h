@@ -6,18 +6,20 @@
 
 #include "modules/store/messages.def"
 
-#define HM_STORE_ROLE  "store"
-#define HM_STORE_SCOPE "store.datasets" /* one record (message dataset) per dataset */
+#define HM_STORE_ROLE "store"
+/* One record per dataset, whose value is a `dataset` message. */
+#define HM_STORE_SCOPE "store.datasets"
 
 /* Other modules use the numbers of READ and STATUS, so the numbers must not change. */
 enum hm_store_request {
-    HM_STORE_REQUEST_WRITE = 1, /* store_write; the reply is JSON, as are the next three */
-    HM_STORE_REQUEST_READ,      /* store_read */
+    /* body: store_write; the reply is JSON, as for the next three requests. */
+    HM_STORE_REQUEST_WRITE = 1,
+    HM_STORE_REQUEST_READ, /* body: store_read */
     /* store_manage; without a body, removes one of the receiver's replicas that is not the last */
     HM_STORE_REQUEST_MANAGE,
     HM_STORE_REQUEST_STATUS, /* no body, or store_manage to select one dataset */
-    HM_STORE_REQUEST_PUSH,   /* store_push; the reply is sent when the changes are on disk */
-    HM_STORE_REQUEST_PULL,   /* store_pull; the reply is store_pulled */
+    HM_STORE_REQUEST_PUSH,   /* body: store_push; the reply is sent when the changes are on disk */
+    HM_STORE_REQUEST_PULL,   /* body: store_pull; the reply is store_pulled */
     /* An untagged store_forward: a client's request that a node passes on to a replica. */
     HM_STORE_FORWARDED_WRITE,
     HM_STORE_FORWARDED_READ,

@@ -15,9 +15,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define START_MS     1000u        /* process startup on a busy machine */
-#define MEMORY_BYTES (160u << 20) /* SQLite's heap plus the result */
-#define OUTPUT_BYTES (2u << 20)   /* a result has at most about 900 KiB */
+#define START_MS 1000u /* time allowed for starting the query process on a busy machine */
+/* Memory limit of the query process: SQLite's heap plus the result. */
+#define MEMORY_BYTES (160u << 20)
+/* Output limit of the query process; a result has at most about 900 KiB. */
+#define OUTPUT_BYTES (2u << 20)
 
 /* ---- in the node ---- */
 

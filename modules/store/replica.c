@@ -11,14 +11,14 @@
  * win. */
 #define AHEAD_MS 300000u
 
-#define PAGE_BYTES (HM_ROW_BYTES_MAX + (88u << 10)) /* size of a pull response */
+#define PAGE_BYTES (HM_ROW_BYTES_MAX + (88u << 10)) /* maximum size of a pull response */
 /* Larger changes are announced without rows, and the peers pull them page by page. Peers pull
  * every second, so a slower push would transfer the rows twice. */
 #define PUSH_BYTES         (128u << 10)
-#define PAGE_ROWS          8192u  /* rows scanned per pull response */
+#define PAGE_ROWS          8192u  /* maximum number of rows scanned per pull response */
 #define CONTACT_TIMEOUT_MS 10000u /* time without contact until a peer is offline */
-#define NAMED_BYTES        200u   /* key bytes shown in an error */
-#define ENDED_AT_ONCE      1000   /* expired rows deleted per tick */
+#define NAMED_BYTES        200u   /* maximum bytes of a key shown in an error */
+#define ENDED_AT_ONCE      1000   /* maximum number of expired rows deleted per tick */
 /* Capacity of message store_row: every replica may have set different fields. Only forged
  * changes exceed it. */
 #define ROW_CELLS_MAX (HM_STORE_REPLICAS_MAX * (HM_ROW_FIELDS_MAX + 6))
@@ -216,7 +216,8 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
 {
     uint64_t time = 0;
     HM_LOCAL(hm_buf, cells);
-    HM_LOCAL(hm_arena, arena); /* a write may change one large row a thousand times */
+    /* A separate arena, because a write may change one large row a thousand times. */
+    HM_LOCAL(hm_arena, arena);
     open_transaction(replica);
     struct hm_store_row row = load_row(replica, changes->key, &time, &arena);
     uint64_t sum = hm_row_sum(&row, changes->key);
@@ -320,7 +321,7 @@ static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
         struct hm_store_row row = load_row(replica, changes->key, &unused, &arena);
         if (hm_row_ends_ms(&row) > (int64_t)now_ms) {
             row_time = row.cells[0].row;
-            changes->cells++; /* without the head */
+            changes->cells++; /* skip cell 0, the row's head */
             changes->cells_count--;
         } else {
             row_time = end_of_row(replica, &row) + (change->what == HM_STORE_PATCH);
@@ -467,7 +468,7 @@ static void apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
     }
     (void)merge_row(replica, &new, false);
     if (own.cells_count && own.cells[0].row + step == new.cells[0].row) {
-        uint32_t left = 1; /* the head */
+        uint32_t left = 1; /* keep cell 0, the row's head */
         for (uint32_t i = 1; i < own.cells_count; i++) {
             if (HM_STORE_NUMBER(own.cells[i].writer) == replica->number) {
                 own.cells[left++] = own.cells[i];
@@ -631,7 +632,7 @@ static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
     if (!hm_store_quarantine(replica, *has)) {
         return false;
     }
-    if (replica->has.writer) { /* otherwise it is new or only partly copied */
+    if (replica->has.writer) { /* without a writer id, the replica is new or only partly copied */
         hm_store_keep_rows(replica);
     }
     open_transaction(replica);
@@ -704,7 +705,8 @@ void hm_store_replica_unanswered(struct hm_store_replica *replica)
 void hm_store_replica_refused(struct hm_store_replica *replica, uint64_t now_ms)
 {
     bool was_ahead = HM_STORE_MS(replica->last) > now_ms + AHEAD_MS;
-    for (size_t i = 0; i < replica->other_count; i++) { /* not if a peer is also ahead */
+    /* The local clock is not at fault if a peer is also ahead. */
+    for (size_t i = 0; i < replica->other_count; i++) {
         was_ahead &= HM_STORE_MS(replica->others[i].reported) <= now_ms + AHEAD_MS;
     }
     hm_store_replica_unanswered(replica);

@@ -23,10 +23,10 @@
 /* The last reported state of another replica. */
 struct hm_store_replica_other {
     uint8_t number;
-    uint64_t contact_ms;        /* last contact; 0 if none since the list changed */
-    uint64_t reported;          /* its latest timestamp, even if rejected */
-    bool differs;               /* it has the same changes but different rows */
-    struct hm_store_vector has; /* valid if `contact_ms` is set */
+    uint64_t contact_ms; /* time of the last contact; 0: none since the replica list changed */
+    uint64_t reported;   /* the peer's latest timestamp, even if it was rejected */
+    bool differs;        /* the peer has the same changes but different rows */
+    struct hm_store_vector has; /* the peer's version vector; valid if `contact_ms` is not 0 */
 };
 
 struct hm_store_replica {
@@ -35,7 +35,8 @@ struct hm_store_replica {
     uint64_t dataset;
     uint64_t list; /* index of the record that lists the replicas */
     uint8_t number;
-    uint32_t added;  /* from the dataset record */
+    /* Unix time at which the replica was added to the dataset; 0: an initial replica. */
+    uint32_t added;
     bool is_damaged; /* the file is corrupt, and must be closed and recreated */
     bool must_copy;  /* needs a full resync before it can serve anything */
     struct hm_store_vector has;
@@ -45,7 +46,7 @@ struct hm_store_replica {
     uint64_t next_time;
     struct hm_buf next_key;
     uint32_t next_cell;
-    bool is_pulling; /* if false, a pull response is stale and is ignored */
+    bool is_pulling; /* a pull is in flight; if false, a pull response is stale and is ignored */
     uint64_t last;   /* the highest timestamp seen */
     struct hm_store_replica_other others[HM_STORE_REPLICAS_MAX];
     size_t other_count;

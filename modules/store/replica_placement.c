@@ -14,11 +14,12 @@
 #define WRITE_MS    5000u
 #define LATE_MS     50u               /* retry delay after a write conflict */
 #define STAND_IN_MS 600000u           /* offline time until a replica is replaced */
-#define GIVEN_UP_MS (7 * 86400000ull) /* offline time until it is removed */
+#define GIVEN_UP_MS (7 * 86400000ull) /* offline time until a replica is removed */
 
 #define DROPPED_MAX 16u
-#define DELAY_MS    3000u  /* expected replication delay */
-#define SETTLE_MS   60000u /* a node that left a dataset may be leaving the cluster */
+#define DELAY_MS    3000u /* expected replication delay */
+/* Delay before a node rejoins a dataset that it left, because it may be leaving the cluster. */
+#define SETTLE_MS 60000u
 
 bool hm_store_has_dropped_role(const struct hm_module_ctx *ctx, const struct hm_id *node)
 {
@@ -131,7 +132,7 @@ static void record_open(struct hm_module_ctx *ctx, struct hm_store_job *job)
     if (job->status != HM_OK) {
         job->dataset->status = job->status;
         job->dataset->is_ready = false;
-        job->dataset->index = 0; /* try again */
+        job->dataset->index = 0; /* reapply the record, which opens the files again */
     }
     hm_store_job_free(job);
 }
@@ -226,7 +227,8 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     HM_EACH(dataset->record.dataset.dropped, dataset->record.dataset.dropped_count, dropped) {
         remove_files(store, dataset, dropped->id);
         print_path(store, &dataset->name, dropped->id, &path);
-        hm_buf_append_text(&path, "." HM_STORE_BEFORE); /* kept until the dataset is dropped */
+        /* The backup from a resync is kept until the dataset is dropped. */
+        hm_buf_append_text(&path, "." HM_STORE_BEFORE);
         (void)!unlink(hm_buf_text(&path));
     }
     if (has_replica && store->directory) {
@@ -258,7 +260,7 @@ void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_resync)
         struct hm_name name;
         if (!hm_name_set(&name, (const char *)record->key.data, record->key.size) ||
             !hm_name_is_label(&name)) {
-            continue; /* forged; the name is used in paths and commands */
+            continue; /* a forged record; the name would be used in paths and commands */
         }
         struct hm_store_dataset *dataset = find_dataset(store, &name);
         if (!dataset) {
@@ -362,7 +364,8 @@ static bool add_replica(const struct hm_module_ctx *ctx, struct draft *draft,
     }
     replica.node = member->id;
     replica.name = member->name;
-    for (uint32_t i = 0; i < dataset->replicas_count; i++) { /* the lowest free number */
+    /* Find the lowest free replica number. */
+    for (uint32_t i = 0; i < dataset->replicas_count; i++) {
         if (dataset->replicas[i].number == replica.number) {
             replica.number++;
             i = UINT32_MAX;
@@ -498,7 +501,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         }
         if (!requested->copies && hm_module_find_member(ctx, &draft->replicas[place].node)) {
             dataset->copies = (uint8_t)(dataset->replicas_count - 1);
-        } /* otherwise another node replaces it */
+        } /* otherwise `copies` stays, and another node replaces the replica */
         remove_replica(draft, place);
         return HM_OK;
     }
@@ -720,7 +723,7 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         heard = hm_max(heard, dataset->record.dataset.replicas[i].added * UINT64_C(1000));
         uint64_t offline_ms = i == dataset->own ? 0 : now - hm_min(now, heard);
         if (offline_ms < STAND_IN_MS && i < dataset->own) {
-            return; /* the first live replica is responsible */
+            return; /* the first live replica is responsible for repairs */
         }
         there += offline_ms < STAND_IN_MS;
         gone = offline_ms >= STAND_IN_MS ? i : gone;

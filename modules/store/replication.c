@@ -7,7 +7,8 @@
 
 #include <sys/statvfs.h>
 
-#define PUSH_MS 1000u /* then a write is acknowledged with fewer acks */
+/* Timeout of a push; then the write is confirmed with fewer acknowledgments. */
+#define PUSH_MS 1000u
 #define PULL_MS 3000u
 #define AWAY_MS 1000u /* pull timeout for an unresponsive replica */
 /* Disk space reserved for replicated changes, and for deletions, which temporarily need space. */
@@ -17,7 +18,7 @@
 /* Disk space per row: a page in the table and in three indexes, each written to the WAL and the
  * file. */
 #define ROW_ROOM_BYTES (2u * 4u * 4096u)
-#define ALONE_MS       2000u /* wait for peers at startup before serving */
+#define ALONE_MS       2000u /* time to wait for peers at startup before serving clients */
 /* How long a replica stops serving after it failed to save changes, which may have come from
  * peers. It retries with every pull. */
 #define BEHIND_MS 10000u
@@ -289,8 +290,8 @@ static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *push)
 static struct hm_store_dataset *dataset_of(const struct hm_store *store, struct hm_bytes body)
 {
     struct hm_reader in = hm_reader_of(body);
-    hm_get_varint(&in); /* kind */
-    hm_get_varint(&in); /* size */
+    hm_get_varint(&in); /* skip the message kind */
+    hm_get_varint(&in); /* skip the message size */
     uint64_t id = hm_get_varint(&in);
     struct hm_store_dataset *dataset = in.bad ? NULL : store->datasets;
     while (dataset && (!dataset->files || dataset->record.dataset.id != id)) {

@@ -13,17 +13,17 @@
 /* A read that takes longer is retried in the slow-read thread, so that it does not block others. */
 #define QUICK_MS 20u
 
-#define VERSION_MS 5000u    /* wait for a version */
-#define BEHIND_MS  1000u    /* wait for changes that a client saw elsewhere */
-#define WAITS_MAX  512u     /* version waits per dataset; the oldest fail */
+#define VERSION_MS 5000u    /* time that a read waits for the version that the client requires */
+#define BEHIND_MS  1000u    /* time to wait for changes that a client saw on another replica */
+#define WAITS_MAX  512u     /* maximum reads per dataset that wait for a version; the oldest fail */
 #define FOLLOW_MS  25000u   /* long-poll timeout */
-#define AWAY_MS    3000u    /* long-poll timeout when forwarded */
-#define KEY_SPREAD 0x10000u /* random part of a generated key */
+#define AWAY_MS    3000u    /* long-poll timeout of a forwarded request */
+#define KEY_SPREAD 0x10000u /* range of the random part of a generated key */
 #define PASS_MS    2500u    /* timeout for a forwarded request */
-#define PASS_BYTES 128u     /* each so many bytes add 1 ms to PASS_MS */
-#define CLOCK_MS   60000u   /* validity of a measured clock offset */
-#define DRIFT_MS   500u     /* allowance for drift in that time */
-#define READY_MS   2000u    /* wait for a ready replica, as after `create` */
+#define PASS_BYTES 128u     /* the timeout PASS_MS grows by 1 ms per this many bytes of a request */
+#define CLOCK_MS   60000u   /* how long a measured clock offset stays valid */
+#define DRIFT_MS   500u     /* allowance for clock drift within CLOCK_MS */
+#define READY_MS   2000u    /* time to wait for a ready replica, for example after `create` */
 #define QUEUED_MS  5000u    /* longest queueing time for a slow request */
 
 /* ---- forwarding ---- */
@@ -478,7 +478,7 @@ void hm_store_resume_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset 
             begin_answer(ctx, late);
         }
     }
-    struct hm_store_job **at = &dataset->waiting; /* newest first */
+    struct hm_store_job **at = &dataset->waiting; /* the list is ordered newest first */
     size_t waits = 0;
     while (*at) {
         struct hm_store_job *job = *at;

@@ -16,13 +16,13 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
 {
     struct hm_store_row later = hm_row_lacked(row, has, &replica->arena);
     bool has_head = later.cells_count && later.cells[0].name.size == 0;
-    bool is_put =
-        has_head && later.cells[0].row == later.cells[0].time; /* else created by a patch */
+    /* If `is_put` is false, a patch created the row. */
+    bool is_put = has_head && later.cells[0].row == later.cells[0].time;
     bool is_there = hm_row_is_there(row);
     if (later.cells_count) {
         hm_buf_append_text(out, !is_there ? "{\"delete\":" : is_put ? "{\"put\":" : "{\"patch\":");
         hm_row_quote(key, out);
-        if (is_there && !has_head) { /* `later` has a free slot for the head */
+        if (is_there && !has_head) { /* `later` has a free slot for the row's head cell */
             memmove(&later.cells[1], later.cells, later.cells_count++ * sizeof *later.cells);
             later.cells[0] = row->cells[0];
         }

@@ -9,8 +9,9 @@
 #include <string.h>
 
 #define ANSWER_BYTES_MAX (900u << 10)
-#define ANSWER_ROWS_MAX  (ANSWER_BYTES_MAX / 20) /* an entry takes more than 20 bytes */
-#define BETWEEN_MS       3000                    /* gap between two polls, plus one expiry check */
+/* Maximum rows per response; an entry takes more than 20 bytes. */
+#define ANSWER_ROWS_MAX (ANSWER_BYTES_MAX / 20)
+#define BETWEEN_MS      3000 /* allowance for the gap between two polls, plus one expiry check */
 
 /* Appends a row, preceded by a comma if needed. The caller adds the closing brace. */
 static void add_row(struct hm_buf *out, struct hm_bytes key, struct hm_bytes row)
@@ -63,7 +64,7 @@ static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_sto
         "?5") ") AND (?6 = '' OR (place, key) < " COUNTER_OF("?6") ") ORDER BY "
     int64_t most = hm_min(read->most ? read->most : UINT32_MAX, ANSWER_ROWS_MAX);
     hm_buf_append(end, read->key.data, read->key.size);
-    hm_put_u8(end, 0xff); /* sorts after all UTF-8 */
+    hm_put_u8(end, 0xff); /* 0xff sorts after all UTF-8 text */
     if (read->by.size) {
         hm_row_quote(read->by, by);
         return hm_store_sql(file,
@@ -91,7 +92,7 @@ static void reverse_rows(struct hm_buf *out, size_t start, const struct hm_buf *
         memcpy(&end, ends->data + at - sizeof end, sizeof end);
         if (at > sizeof end) {
             memcpy(&from, ends->data + at - 2 * sizeof end, sizeof from);
-            from++; /* without its comma */
+            from++; /* skip the comma before the row */
         }
         hm_buf_append_text(out, out->size > start ? "," : "");
         hm_buf_append(out, rows.data + (from - start), end - from);
@@ -249,8 +250,9 @@ enum hm_status hm_reader_query(struct hm_store_file *file, struct hm_bytes sql, 
     sqlite3_exec(
         file->db,
         "PRAGMA temp_store = MEMORY; CREATE TEMP VIEW rows AS SELECT key, fields(cells) AS "
-        "row FROM main.kept WHERE " HM_STORE_IS_THERE     /* faster than the file's view */
-        "; SELECT 1 FROM json_each('1'), json_tree('1')", /* cannot be instantiated later */
+        "row FROM main.kept WHERE " HM_STORE_IS_THERE /* faster than the file's view */
+        /* Instantiate these virtual tables before the authorizer forbids it. */
+        "; SELECT 1 FROM json_each('1'), json_tree('1')",
         NULL, NULL, NULL);
     /* Otherwise fts3_tokenizer() exposes and accepts function pointers. */
     sqlite3_db_config(file->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);

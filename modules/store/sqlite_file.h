@@ -8,14 +8,15 @@
 #include <sqlite3.h>
 
 #define HM_STORE_STATEMENTS_MAX 24
-#define HM_STORE_SORTED_BYTES   100u /* leading bytes of a string used for sorting */
+/* Number of leading bytes of a string that are used for sorting. */
+#define HM_STORE_SORTED_BYTES 100u
 /* SQL condition for rows that exist and have not expired. */
 #define HM_STORE_IS_THERE "ends > CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
 
 struct hm_store_file {
     sqlite3 *db;
     struct {
-        const char *sql; /* compared as a pointer */
+        const char *sql; /* the statement's text; the cache compares the pointer, not the content */
         sqlite3_stmt *statement;
     } prepared[HM_STORE_STATEMENTS_MAX];
     /* The first error since the last hm_store_file_error. While it is set, no statement runs:

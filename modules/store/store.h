@@ -6,7 +6,7 @@
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
 
-#define HM_STORE_PASSED 16384u /* forwarded writes remembered for deduplication */
+#define HM_STORE_PASSED 16384u /* number of forwarded writes remembered for deduplication */
 
 /* The files of a replica. The struct outlives the open files, because jobs may still refer to
  * it. */
@@ -18,24 +18,25 @@ struct hm_store_files {
     bool is_closed;                  /* `reads` must not be opened any more */
     bool is_open;                    /* `replica` is open */
     bool is_full;                    /* the disk has space only for deletions */
-    bool lacks_changes;              /* this batch dropped peer changes: disk full */
-    bool is_undone;                  /* this batch was rolled back by a close */
-    uint64_t *room;                  /* points to hm_store.room */
-    bool is_finished;                /* already committed in this batch */
+    /* Changes from a peer were dropped in this batch, because the disk is full. */
+    bool lacks_changes;
+    bool is_undone;   /* this batch was rolled back, because the file was closed */
+    uint64_t *room;   /* points to hm_store.room */
+    bool is_finished; /* the files were already committed in this batch */
     char path[];
 };
 
 /* This node's view of another replica. */
 struct hm_store_peer {
-    bool is_offline;      /* unresponsive; gets no pushes until it responds */
-    hm_ms clock_at;       /* when its clock was last sampled */
-    hm_ms clock_ahead;    /* lower bound of its offset from the local clock */
-    uint32_t response_us; /* moving average */
+    bool is_offline;      /* the peer is unresponsive, and gets no pushes until it responds */
+    hm_ms clock_at;       /* when the peer's clock was last sampled */
+    hm_ms clock_ahead;    /* lower bound of the peer's clock offset from the local clock */
+    uint32_t response_us; /* moving average of the response time */
     uint32_t errors;      /* moving average of the failure rate, in millionths */
-    uint64_t answered_ms; /* Unix time of its last response, even during a resync */
-    uint64_t whole_ms;    /* Unix time when this replica last had all its changes */
-    uint64_t answered;    /* timestamp of the latest push that it responded to */
-    uint64_t saved;       /* timestamp of the latest push that it made durable */
+    uint64_t answered_ms; /* Unix time of the peer's last response, even during a resync */
+    uint64_t whole_ms;    /* Unix time when the local replica last had all of the peer's changes */
+    uint64_t answered;    /* timestamp of the latest push that the peer responded to */
+    uint64_t saved;       /* timestamp of the latest push that the peer made durable */
 };
 
 struct hm_store_dataset {
@@ -45,26 +46,28 @@ struct hm_store_dataset {
     uint64_t followed_ms; /* Unix time at which the record was applied */
     uint64_t returns_ms;  /* Unix time before which this node does not add itself to the record */
     struct hm_arena arena;
-    struct hm_store_message record; /* in `arena` */
+    struct hm_store_message record; /* the dataset's record, decoded into `arena` */
     size_t own;                     /* index of the local replica in the record */
-    struct hm_store_files *files;   /* NULL without a local replica */
-    struct hm_store_vector has;     /* as of the last commit */
-    uint64_t seen;                  /* latest write that local clients may have seen */
-    bool is_ready;                  /* the replica serves clients */
-    enum hm_status status;          /* HM_OK, or why the replica cannot be used */
-    bool is_refused;                /* peers reject it because of clock skew */
-    bool is_elsewhere;              /* a peer has all local client writes */
-    bool differs;                   /* a peer has the same changes but different rows */
+    struct hm_store_files *files; /* files of the local replica; NULL if this node has no replica */
+    struct hm_store_vector has;   /* version vector of the local replica at its last commit */
+    uint64_t seen;         /* timestamp of the latest write that local clients may have seen */
+    bool is_ready;         /* the replica serves clients */
+    enum hm_status status; /* HM_OK, or why the replica cannot be used */
+    bool is_refused;       /* peers reject the local replica because of clock skew */
+    bool is_elsewhere;     /* a peer has all writes that local clients made */
+    bool differs;          /* a peer has the same changes but different rows */
     uint64_t writes;
     struct hm_store_peer peers[HM_STORE_REPLICAS_MAX]; /* in the order of the record */
     bool is_pulling;                                   /* a pull is in flight */
-    size_t requested;                                  /* the peer of the last pull */
-    size_t answered_last;             /* the peer that last served a forwarded request */
-    uint64_t passed_ms;               /* Unix time of that, if not ready locally */
-    bool is_healing;                  /* a peer is back, so pull from the next one now */
-    uint64_t opened_ms;               /* Unix time at which the files were opened */
-    hm_ms behind_until;               /* do not serve before this: changes are missing */
-    uint64_t last_end_ms;             /* result of hm_store_replica_last_end */
+    size_t requested;                                  /* index of the peer of the last pull */
+    size_t answered_last; /* index of the peer that last served a forwarded request */
+    /* Unix time at which a peer last served a forwarded request while the local replica was not
+     * ready. */
+    uint64_t passed_ms;
+    bool is_healing;      /* a peer is back online, so pull from the next peer without delay */
+    uint64_t opened_ms;   /* Unix time at which the files were opened */
+    hm_ms behind_until;   /* the replica lacks changes, and serves no clients before this time */
+    uint64_t last_end_ms; /* result of hm_store_replica_last_end */
     struct hm_store_job *missed;      /* pushes that arrived out of order */
     struct hm_store_job *waiting;     /* reads that wait for a change */
     struct hm_store_job *until_ready; /* requests that wait until a replica is ready */
@@ -72,18 +75,18 @@ struct hm_store_dataset {
 };
 
 struct hm_store_job {
-    struct hm_store_job *next;             /* in a worker queue or a wait list */
+    struct hm_store_job *next;             /* link in a worker queue or a wait list */
     void (*run)(struct hm_store_job *job); /* runs in the worker thread; may be NULL */
     /* Runs in the node's thread after the batch, and frees the job. If the node has stopped, the
      * job is freed without this call. */
     void (*done)(struct hm_module_ctx *ctx, struct hm_store_job *job);
     struct hm_store_dataset *dataset;
     struct hm_store_files *files;
-    uint64_t token;                  /* the request to reply to; 0: none */
-    struct hm_id from;               /* the requesting node; none: a client of this node */
-    bool is_forwarded;               /* `from` passed the request on, so this node must not */
-    hm_ms deadline_ms;               /* deadline of a forwarded write; see store_forward */
-    struct hm_buf body;              /* an encoded message */
+    uint64_t token;     /* the request to reply to; 0: none */
+    struct hm_id from;  /* the requesting node; zero for a client of this node */
+    bool is_forwarded;  /* `from` forwarded the request, so this node must not forward it again */
+    hm_ms deadline_ms;  /* deadline of a forwarded write; see store_forward */
+    struct hm_buf body; /* an encoded message */
     struct hm_store_message message; /* `body`, decoded into `arena` by hm_store_read_body */
     struct hm_arena arena;
     struct hm_buf answer; /* the response body */
@@ -93,20 +96,22 @@ struct hm_store_job {
     bool is_of_host; /* requested by a host-only node; see worker.h */
     /* The number of the in-flight peer request or record write. */
     uint64_t call;
-    hm_ms called_at; /* when it was sent; initially when the client request arrived */
+    /* When the request to a peer was sent; initially when the client's request arrived. */
+    hm_ms called_at;
     void (*answered)(struct hm_module_ctx *ctx, struct hm_store_job *job,
                      const struct hm_reply *reply);
     size_t peer;
-    uint64_t list;              /* as in struct hm_store_replica */
-    struct hm_store_vector has; /* an owned copy */
+    uint64_t list;              /* log index of the record that lists the replicas */
+    struct hm_store_vector has; /* a copy of a version vector, owned by the job */
     /* For a write and its push. */
     uint64_t time;
-    uint8_t wanted; /* required acknowledgments */
+    uint8_t wanted; /* number of required acknowledgments */
     /* For a forwarded request. */
-    uint32_t tries;     /* replicas tried or skipped */
-    bool may_be_made;   /* an unresponsive replica may have applied it */
-    bool samples_clock; /* sent without a deadline, to sample the peer's clock */
-    hm_ms ends_at;      /* the last peer may apply it until then; 0: it cannot */
+    uint32_t tries;     /* number of replicas tried or skipped */
+    bool may_be_made;   /* an unresponsive replica may have applied the write */
+    bool samples_clock; /* the request was sent without a deadline, to sample the peer's clock */
+    /* The last peer tried may apply the write until this time; 0: it cannot apply the write. */
+    hm_ms ends_at;
     /* For a pull. */
     bool pulls_again;
     bool was_refused; /* see hm_store_dataset.is_refused */
@@ -127,10 +132,10 @@ struct hm_store {
     struct hm_worker writer;
     uint64_t room; /* writer thread: disk bytes left for this batch; 0: not measured */
     struct hm_worker reader;
-    struct hm_worker slow;                   /* reads too slow for `reader` */
-    struct hm_worker queries;                /* SQL queries */
+    struct hm_worker slow;                   /* runs reads that are too slow for `reader` */
+    struct hm_worker queries;                /* runs SQL queries */
     struct hm_store_dataset *datasets;       /* all known datasets */
-    struct hm_store_files *files;            /* including closed files */
+    struct hm_store_files *files;            /* files of all replicas, including closed files */
     struct hm_store_job *called;             /* jobs that wait for a response */
     struct hm_store_job *until_newer_record; /* commands to retry after a conflict */
     uint64_t passed[HM_STORE_PASSED];        /* hashes of forwarded writes received */

@@ -321,7 +321,8 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
     } else if (dataset->status == HM_NO_SPACE) {
         hm_module_status_field(ctx, key, "the disk is full; df -h /var/lib/hivemind");
     } else if (dataset->status != HM_OK &&
-               dataset->status != HM_NOT_READY) { /* NOT_READY is a resync */
+               /* HM_NOT_READY means that a resync is in progress. */
+               dataset->status != HM_NOT_READY) {
         hm_module_status_field(
             ctx, key, "the dataset file cannot be used; journalctl -u hivemind -g dataset");
     } else if (was_damaged && dataset->status == HM_NOT_READY) {

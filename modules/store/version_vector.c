@@ -254,7 +254,7 @@ bool hm_vector_read(struct hm_bytes text, struct hm_arena *arena, struct hm_stor
     }
     *out = message.store_vector;
     for (uint32_t i = 0; i < out->writers_count; i++) {
-        out->writers[i].known = out->writers[i].wrote; /* not encoded separately */
+        out->writers[i].known = out->writers[i].wrote; /* `known` is not encoded separately */
     }
     return true;
 }

@@ -13,7 +13,7 @@ struct hm_store_job;
 
 struct hm_job_queue {
     struct hm_store_job *first;
-    struct hm_store_job *last; /* valid if `first` is set */
+    struct hm_store_job *last; /* the last job; valid if `first` is not NULL */
 };
 
 struct hm_worker {
@@ -22,7 +22,7 @@ struct hm_worker {
     pthread_mutex_t lock; /* protects the following fields */
     pthread_cond_t changed;
     struct hm_job_queue jobs;
-    struct hm_job_queue of_hosts; /* unused if `finish` is set */
+    struct hm_job_queue of_hosts; /* jobs requested by host-only nodes; unused if `finish` is set */
     bool ends;
     /* Called after a batch has run, before any job's `done`. May be NULL. */
     void (*finish)(struct hm_worker *worker, struct hm_store_job *jobs);

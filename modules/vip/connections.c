@@ -51,7 +51,7 @@ static void end_listed(int fd, int destroy_fd)
         for (const struct nlmsghdr *at = (const void *)reply; NLMSG_OK(at, left);
              at = NLMSG_NEXT(at, left)) {
             if (at->nlmsg_type != SOCK_DIAG_BY_FAMILY) {
-                return; /* the end, or an error */
+                return; /* the end of the dump, or an error */
             }
             end_connection(destroy_fd, NLMSG_DATA(at));
         }

@@ -4,16 +4,20 @@
 
 #include <string.h>
 
-#define LIFETIME_S  3u    /* address lifetime without renewal */
-#define RENEW_MS    1000u /* renewal interval */
-#define ANNOUNCE_MS 4000u /* initial announcement period; exceeds the lifetime */
-#define REPEAT_MS   250u  /* announcement interval during that period */
-#define REFRESH_MS  5000u /* later interval, in case neighbors missed the announcements */
-#define LEAVES_MS   5000u /* takeover window after a holder shuts down */
-#define REROUTE_MS  300000u
-#define RUNS_MAX    4    /* concurrent runs of the command, since a run may hang */
-#define GONE_MS     200u /* time for the holder of a removed VIP to release it */
-#define PACKETS_MAX 1000 /* packets per call, so that a flood cannot stall the node */
+#define LIFETIME_S 3u    /* lifetime of the address on the interface, unless it is renewed */
+#define RENEW_MS   1000u /* interval between renewals of the address */
+/* Duration of the frequent announcements after a takeover; exceeds LIFETIME_S. */
+#define ANNOUNCE_MS 4000u
+#define REPEAT_MS   250u /* interval between announcements during ANNOUNCE_MS */
+/* Interval between later announcements, in case neighbors missed the first announcements. */
+#define REFRESH_MS 5000u
+#define LEAVES_MS  5000u /* how long a holder is suspected after its shutdown notice */
+#define REROUTE_MS 300000u
+#define RUNS_MAX   4    /* maximum concurrent runs of the command, since a run may hang */
+#define GONE_MS    200u /* time for the holder of a removed VIP to release it */
+#define PACKETS_MAX                                                              \
+    1000 /* maximum packets read per call, so that a flood cannot stall the node \
+          */
 
 bool hm_vip_command_failed(const struct hm_vip *vip)
 {
@@ -70,7 +74,7 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
     hm_module_log(ctx, HM_LOG_INFO, "vip acquired", "addr=%s service=%s interface=%s", vip->text,
                   vip->service.text, vip->link.name);
     if (vips->command &&
-        vip->index == HM_VIP_RESTORED) { /* runs once the record confirms this holder */
+        vip->index == HM_VIP_RESTORED) { /* the command runs once the record confirms this holder */
         vip->runner = vip->runner ? vip->runner : hm_module_runner_new(ctx, RUNS_MAX, 1);
         vip->run_at = now;
     } else if (vips->command) {
@@ -218,7 +222,7 @@ void hm_vip_on_claims(void *user, int)
         } else if (!vip->is_claimed && memcmp(mac, vip->link.mac, sizeof received.mac) != 0 &&
                    /* the previous holder may claim it until its lifetime expires */
                    hm_module_now(ctx) + ANNOUNCE_MS >= vip->announce_end + LIFETIME_S * 1000 &&
-                   !hm_vip_is_own_mac(mac)) { /* another local NIC may send ARP for it */
+                   !hm_vip_is_own_mac(mac)) { /* another local NIC may send ARP for the VIP */
             hm_module_log(ctx, HM_LOG_WARN, "vip is claimed by another machine", "addr=%s mac=%s",
                           vip->text, text);
             vip->is_claimed = true;

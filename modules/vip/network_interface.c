@@ -50,7 +50,8 @@ static bool is_marked(const struct ifaddrs *at, const struct hm_addr *addr)
     }
     while (fgets(line, sizeof line, list)) {
         if (strncmp(line, ip, 32) == 0) {
-            (void)!sscanf(line, "%*s %*x 80 %*x %x", &flags); /* with a prefix of 128 bits */
+            /* Match only a prefix of 128 (0x80) bits. */
+            (void)!sscanf(line, "%*s %*x 80 %*x %x", &flags);
         }
     }
     fclose(list);
@@ -85,7 +86,8 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
             char name[IF_NAMESIZE];
             snprintf(name, sizeof name, "%.*s", (int)strcspn(at->ifa_name, ":"), at->ifa_name);
             unsigned index = if_nametoindex(name);
-            index = index ? index : (unsigned)strtoul(name, NULL, 10); /* see hm_vip_set */
+            /* hm_vip_set labels the address with the interface's index if its name is too long. */
+            index = index ? index : (unsigned)strtoul(name, NULL, 10);
             out->assigned_index = is_vip ? index : out->assigned_index;
             out->is_own |= is_vip && !is_marked(at, vip);
             out->is_tied |= is_inside && bits == out->bits && index != out->index;
@@ -163,7 +165,8 @@ void hm_vip_remove_address(const struct hm_addr *vip)
     if (link.is_own) {
         return;
     }
-    hm_vip_end_connections(vip); /* first, so that resets can still be sent */
+    /* Before the address is removed, so that TCP resets can still be sent. */
+    hm_vip_end_connections(vip);
     if (link.assigned_index) {
         (void)hm_vip_set(link.assigned_index, vip, 0);
         hm_vip_end_connections(vip); /* connections accepted in the meantime */
@@ -195,7 +198,8 @@ struct neighbour {
 
 bool hm_vip_open(int fds[2], bool receives)
 {
-    const struct hm_addr nobody = {.family = 4, .ip = {192, 0, 2, 1}}; /* RFC 5737 */
+    /* An address reserved for documentation (RFC 5737). */
+    const struct hm_addr nobody = {.family = 4, .ip = {192, 0, 2, 1}};
     const int hops = NEIGHBOUR_HOPS;
     const int on = 1;
     struct icmp6_filter filter;

@@ -25,7 +25,8 @@ static void forward_request(struct hm_module_ctx *ctx, struct hm_vip_request *re
 {
     struct hm_vips *vips = hm_module_state(ctx);
     const struct hm_name *host = &request->host;
-    const struct hm_name *last = host->size ? host : &vips->own; /* ranked last: it tests the VIP */
+    /* This host is ranked last, because it tests the VIP. */
+    const struct hm_name *last = host->size ? host : &vips->own;
     const struct hm_name *service = &request->service;
     struct hm_vip_ranking ranking =
         hm_vip_rank_hosts(ctx, &request->addr, service, last, request->rank);
@@ -287,7 +288,8 @@ static void change_vip(struct hm_module_ctx *ctx, uint64_t token, uint32_t numbe
     } else {
         struct hm_vip_request request = {token, *addr, service, .change = *change,
                                          .rank = UINT64_MAX};
-        request.change.zone = (struct hm_bytes){0}; /* would outlive the request body */
+        /* The zone points into the request body, which is freed earlier. */
+        request.change.zone = (struct hm_bytes){0};
         if (number == HM_VIP_MOVE) {
             request.host = hm_name_lower(&change->host);
         }

@@ -37,9 +37,10 @@ struct hm_vip_link {
     unsigned
         assigned_index; /* index of the interface that has the VIP as an address now; 0: none */
     bool is_own;        /* the address is a regular local address, and is never changed */
-    unsigned bits;      /* prefix length; 0 if the VIP is outside its network */
-    bool is_edge;       /* the VIP is the network's first or last (reserved) address */
-    bool is_tied;       /* another interface is in that network, too */
+    /* Prefix length of the interface's network; 0 if the VIP is outside that network. */
+    unsigned bits;
+    bool is_edge; /* the VIP is the network's first or last (reserved) address */
+    bool is_tied; /* another interface is in the same network */
 };
 
 /* Finds the interface whose network contains `vip`, ignoring interfaces without a carrier. If
@@ -66,7 +67,7 @@ int hm_vip_connect(const struct hm_addr *to, uint32_t timeout_ms, struct hm_addr
  * CAP_NET_ADMIN for hm_vip_set. */
 bool hm_vip_open(int fds[2], bool receives);
 enum hm_vip_notice {
-    HM_VIP_CLAIM,  /* a claim (gratuitous ARP): route to this machine */
+    HM_VIP_CLAIM,  /* a claim (gratuitous ARP): neighbors should route the VIP to this machine */
     HM_VIP_PROBE,  /* a probe: the address's owner replies with a claim */
     HM_VIP_LEAVES, /* the holder is shutting down; only vip nodes react */
 };
@@ -88,53 +89,57 @@ bool hm_vip_receive(const int fds[2], struct hm_vip_received *out);
 
 /* ---- vip_records.c ---- */
 
-#define HM_VIPS_MAX     1024u
-#define HM_VIP_HELD     "held"     /* file that lists the VIPs this machine holds */
-#define HM_VIP_RESTORED UINT64_MAX /* index of a VIP from that file, until its record loads */
+#define HM_VIPS_MAX 1024u
+#define HM_VIP_HELD "held" /* file that lists the VIPs this machine holds */
+/* `index` of a VIP that was read from HM_VIP_HELD, until its record is loaded. */
+#define HM_VIP_RESTORED UINT64_MAX
 
 /* A VIP's committed record, and this node's state for it. */
 struct hm_vip {
     struct hm_addr addr;
-    char text[HM_ADDR_TEXT_BYTES]; /* key of the record */
+    char text[HM_ADDR_TEXT_BYTES]; /* the address as text, which is the key of the record */
     uint64_t index;                /* log index of the record; 0 if there is none yet */
     bool is_there;                 /* the record still exists */
     struct hm_name service;
-    struct hm_name holder;   /* in lower case */
-    struct hm_vip_link link; /* index 0 if the address is not assigned here */
-    bool is_claimed;         /* another machine claims it; the control plane decides */
-    bool is_paused;          /* not renewed until the control plane confirms the record */
-    uint64_t write;          /* the pending write; 0: none */
-    uint64_t token;          /* the request that waits for the change; 0: none */
-    hm_ms takeover_at;       /* when this node takes over, or HM_NEVER */
-    hm_ms unanswered_since;  /* since when probes are unanswered; HM_NEVER if not probing */
-    hm_ms probed_at;         /* time of the last probe (new VIP: the second probe); 0: none */
-    unsigned probed_on;      /* interface of the last probe; 0: none */
-    hm_ms leaves_until;      /* the holder is suspected until then, after a shutdown notice */
+    struct hm_name holder; /* name of the host that holds the VIP, in lower case */
+    /* The local interface; link.index is 0 if the address is not assigned here. */
+    struct hm_vip_link link;
+    /* Another machine claims the address; the control plane decides the conflict. */
+    bool is_claimed;
+    bool is_paused;    /* the address is not renewed until the control plane confirms the record */
+    uint64_t write;    /* the pending write; 0: none */
+    uint64_t token;    /* the request that waits for the change; 0: none */
+    hm_ms takeover_at; /* when this node takes over, or HM_NEVER */
+    hm_ms unanswered_since; /* since when probes are unanswered; HM_NEVER if not probing */
+    hm_ms probed_at;        /* time of the last probe (new VIP: the second probe); 0: none */
+    unsigned probed_on;     /* index of the interface of the last probe; 0: none */
+    hm_ms leaves_until;     /* the holder is suspected until then, after a shutdown notice */
     hm_ms renew_at;
     hm_ms announce_end;
     hm_ms announced_at;
     hm_ms interface_checked_at;      /* last check for a change of interface */
     struct hm_module_runner *runner; /* runs the command; NULL if it has not run */
     uint64_t failures;               /* the runner's failure count before the last run */
-    unsigned runs;                   /* runs since this node acquired the address */
+    unsigned runs;                   /* runs of the command since this node acquired the address */
     hm_ms run_at;                    /* the earliest time for the next run */
-    bool runs_again;                 /* another host's run may have rerouted the VIP */
-    hm_ms claimed_at;                /* time of the last conflicting claim; 0: never */
-    char claimed_by[18];             /* MAC address of that claim */
+    /* Run the command again, because another host's run may have rerouted the VIP. */
+    bool runs_again;
+    hm_ms claimed_at;    /* time of the last conflicting claim; 0: never */
+    char claimed_by[18]; /* MAC address in the last conflicting claim, as text */
 };
 
 /* A request to add or move a VIP, forwarded to the intended holder. */
 struct hm_vip_request {
-    uint64_t token; /* 0 if no request is pending */
+    uint64_t token; /* token of the request; 0: no request is pending */
     struct hm_addr addr;
     struct hm_name service;
-    struct hm_name host;         /* in lower case; empty: any */
+    struct hm_name host;         /* the requested holder, in lower case; empty: any host */
     struct hm_vip_change change; /* the request body, without its zone */
-    uint64_t rank;               /* lower-ranked hosts are tried next; 0: none left */
+    uint64_t rank; /* hosts ranked below this value are tried next; 0: no host is left */
 };
 
 struct hm_vips {
-    const char *command;     /* NULL: none */
+    const char *command;     /* the configured command that routes a VIP to this host; NULL: none */
     struct hm_name own;      /* this node's name in lower case */
     bool lacks_capabilities; /* the process lacks the required capabilities */
     int fds[2];              /* IPv4 and IPv6 claim sockets, or -1 */
@@ -172,8 +177,8 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx);
 
 /* ---- failover.c ---- */
 
-#define HM_VIP_PROBE_MS 30u  /* wait for a reply to the probe for a new VIP */
-#define HM_VIP_NEXT_MS  500u /* head start of each higher-ranked host */
+#define HM_VIP_PROBE_MS 30u  /* time to wait for a reply to the probe for a new VIP */
+#define HM_VIP_NEXT_MS  500u /* takeover delay per host that is ranked higher */
 
 /* Fitness bits of an nginx instance for the VIP of virtual hosts. A higher sum is better. */
 enum { HM_VIP_AT_PORT_80 = 1, HM_VIP_IS_MEMBER = 2 };
@@ -182,15 +187,18 @@ struct hm_vip_ranking {
     struct hm_module_ctx *ctx;
     uint64_t seed; /* gives each VIP a separate ranking (rendezvous hashing) */
     const struct hm_name *host;
-    bool passes;          /* `host` is eligible to hold the VIP */
-    bool is_suspect;      /* `host` is suspected, or lacks the vip role */
-    bool is_outside;      /* `host` is excluded because its nginx is not a member */
-    unsigned before;      /* eligible hosts that precede `host` */
-    uint64_t below;       /* rank limit; suspected hosts rank low, and `host` lowest */
+    bool passes;     /* `host` is eligible to hold the VIP */
+    bool is_suspect; /* `host` is suspected, or lacks the vip role */
+    bool is_outside; /* `host` is excluded because its nginx is not a member */
+    unsigned before; /* number of eligible hosts that are ranked before `host` */
+    /* Only ranks below this value count; suspected hosts rank low, and `host` lowest. */
+    uint64_t below;
     struct hm_name first; /* best eligible host under `below`; empty if none */
     uint64_t rank;        /* rank of `first` */
     struct hm_name last;  /* the previous host in the iteration */
-    unsigned fitness;     /* best nginx fitness; lower ones are excluded */
+    /* Best nginx fitness of all hosts (flags such as HM_VIP_AT_PORT_80); hosts with a lower
+     * fitness are excluded. */
+    unsigned fitness;
 };
 
 struct hm_vip_ranking hm_vip_rank_hosts(struct hm_module_ctx *ctx, const struct hm_addr *vip,

@@ -71,7 +71,7 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
     struct hm_addr addr;
     if (!hm_floating_address_decode(record->value, &now) ||
         !hm_text_copy(record->key, key, sizeof key) || !hm_addr_parse(key, 0, &addr)) {
-        return; /* written by a later release */
+        return; /* the record was written by a later release */
     }
     if (!hm_text_is(record->key, HM_IP_TEXT(&addr)) ||
         (!hm_vip_find(vips, &addr) && !hm_vip_may_add(ctx, &addr))) {
@@ -94,7 +94,7 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
         vip->runs_again = vip->runner != NULL;
         if (!hm_name_equal(&vip->holder, &vips->own)) {
             vip->link.index = 0;
-            hm_vip_remove_address(&vip->addr); /* may be left from before a restart */
+            hm_vip_remove_address(&vip->addr); /* the address may remain from before a restart */
             if (vip->runner && !hm_module_runner_is_busy(vip->runner)) {
                 hm_module_runner_free(vip->runner);
                 vip->runner = NULL;

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #define CLAIM_MS   10000u /* how long the status reports a conflicting claim */
-#define RESTORE_MS 5000u  /* wait at startup until a killed node's addresses expire */
+#define RESTORE_MS 5000u  /* time to wait at startup until a killed node's addresses expire */
 
 /* Keeps holding the VIPs that the machine still has after a restart without a quorum. Otherwise
  * they would expire, and no other host could take them over. */
@@ -75,8 +75,8 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
                 vip->unanswered_since = result->status == HM_OK ? hm_module_now(ctx) : HM_NEVER;
             }
             if (result->status == HM_CONFLICT && vip->token && vip->index) {
-                vip->takeover_at =
-                    hm_module_now(ctx) + HM_VIP_NEXT_MS; /* or once the record arrives */
+                /* Retry after this delay, or earlier if the new record arrives. */
+                vip->takeover_at = hm_module_now(ctx) + HM_VIP_NEXT_MS;
             } else if (result->status != HM_OK) {
                 hm_module_reply(ctx, vip->token, result);
                 vip->token = 0;
@@ -128,7 +128,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
     for (size_t at = 0; at + sizeof addr <= held.size; at += sizeof addr) {
         memcpy(&addr, held.data + at, sizeof addr);
         struct hm_vip *vip = hm_vip_find_or_add(vips, &addr);
-        vip->index = HM_VIP_RESTORED; /* released if its record is gone */
+        vip->index = HM_VIP_RESTORED; /* the VIP is released if its record is gone */
         vip->renew_at = hm_module_now(ctx) + RESTORE_MS;
     }
     for (size_t i = 0; i < 2; i++) {

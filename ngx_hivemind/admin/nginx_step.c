@@ -21,10 +21,11 @@
 
 #define UNIT         "nginx.service"
 #define DEFAULT_SITE "/etc/nginx/sites-enabled/default" /* Debian's default site, on port 80 */
-#define READY_MS     40000 /* after a restore, the old nginx node must first be removed */
-#define JOURNAL_MS   5000
-#define ALIVE_CODE   204
-#define RELOADED_MS  3000
+/* Time to wait until nginx is ready; after a restore, the old nginx node must first be removed. */
+#define READY_MS    40000
+#define JOURNAL_MS  5000
+#define ALIVE_CODE  204
+#define RELOADED_MS 3000
 
 /* ---- testing the configuration ---- */
 
@@ -133,7 +134,7 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
                       : plan->request->cluster;
     struct hm_buf error = {0};
     struct hm_key seed;
-    HM_LOCAL(hm_buf, unreadable); /* the step for the key reports that */
+    HM_LOCAL(hm_buf, unreadable); /* discarded: the setup step for the key reports this error */
     bool is_revoked =
         plan->request->backup && !plan->votes &&
         hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed, &unreadable) == HM_OK &&

@@ -35,7 +35,7 @@ enum hm_status hm_certificate_read(struct hm_bytes text, struct hm_certificate *
             X509_free(next);
         }
     }
-    if (pem && BIO_reset(pem) == 1) { /* the key may come first */
+    if (pem && BIO_reset(pem) == 1) { /* rewind, because the key may precede the certificates */
         read.key = PEM_read_bio_PrivateKey(pem, NULL, no_passphrase, NULL);
     }
     BIO_free(pem);

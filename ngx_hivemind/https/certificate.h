@@ -13,7 +13,7 @@ static inline void hm_certificate_wipe(struct hm_buf *text)
     hm_buf_fini(text);
 }
 
-#define HM_CERTIFICATE_NAMES_MAX 250u /* the most that CAs put into one certificate */
+#define HM_CERTIFICATE_NAMES_MAX 250u /* the most names that CAs put into one certificate */
 
 struct hm_certificate {
     X509 *leaf;
@@ -34,7 +34,7 @@ void hm_certificate_fini(struct hm_certificate *certificate);
 /* The certificate details that are shown to the operator. */
 struct hm_certificate_details {
     char issuer[64];
-    uint64_t from_ms, until_ms; /* Unix time */
+    uint64_t from_ms, until_ms; /* validity period, in Unix time */
 };
 /* Reads the details of the first certificate in `text`. Skips key parsing, so it is fast enough
  * for a thousand certificates. Returns `until_ms`, or 0 with `out` zeroed if there is none. */
@@ -44,7 +44,7 @@ struct hm_certificate_names {
     char names[HM_CERTIFICATE_NAMES_MAX]
               [HM_TABLE_VHOST_MAX + 1]; /* lower case; may start with "*." */
     size_t count;
-    size_t left_out; /* names omitted as invalid or beyond the limit */
+    size_t left_out; /* number of names omitted as invalid or beyond the limit */
     bool is_alone;   /* the issuer's certificate is missing, although the leaf has a URL for it */
 };
 void hm_certificate_names(const struct hm_certificate *certificate,

@@ -23,21 +23,23 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define ON           HM_HTTPS_ON
-#define PROGRAM      "/usr/bin/uacme"
-#define RUNNING      " asks the authority " /* ends the record of a running order */
-#define ORDER_MS     300000u                /* after this, another node may take over */
-#define LATE_MS      240000u /* with this long left, a lagging DNS server fails the order */
-#define SHOWN_MS     2000u   /* challenge propagation to all nginx nodes */
-#define FAR_MS       5000u   /* the same for other data centers */
+#define ON       HM_HTTPS_ON
+#define PROGRAM  "/usr/bin/uacme"
+#define RUNNING  " asks the authority " /* the last words of the record of a running order */
+#define ORDER_MS 300000u /* time limit of an order; after it, another node may take over */
+/* Once this much of ORDER_MS is left, a lagging DNS server fails the order. */
+#define LATE_MS      240000u
+#define SHOWN_MS     2000u /* time for a challenge to propagate to all nginx nodes */
+#define FAR_MS       5000u /* time for a challenge to propagate to other data centers */
 #define DAY_MS       86400000u
 #define ADDED_MS     3600000u /* replace an imported certificate this close to expiry */
-#define GONE_DAYS    30u      /* how long a certificate may outlast its renewal time */
+#define GONE_DAYS    30u      /* days that a certificate may outlast its renewal time */
 #define SWITCH_MAX   1000u
-#define ZONES_MAX    256u         /* changes in a write */
+#define ZONES_MAX    256u         /* maximum number of zones changed in one write */
 #define NAMES_BYTES  (512u << 10) /* approximate limit of site names in a reply */
 #define RESULT_BYTES (64u << 10)
-#define FORMER_MAX   3u /* exposed accounts retained, as in order_certificate.sh */
+/* Maximum number of exposed account keys retained, as in order_certificate.sh. */
+#define FORMER_MAX 3u
 
 static const char script[] = {
 #include "order_certificate.h"
@@ -113,7 +115,8 @@ uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms)
 {
     HM_LOCAL(hm_buf, program);
     hm_ms renewal = until_ms - (until_ms - from_ms) / 3;
-    bool has_option = hm_text_read(PROGRAM, &program) && /* versions from 1.7.6 have this option */
+    /* uacme 1.7.6 and later have this option. */
+    bool has_option = hm_text_read(PROGRAM, &program) &&
                       memmem(program.data, program.size, "no-ari", strlen("no-ari"));
     return has_option ? hm_min(renewal, hm_wall_ms() + DAY_MS) : renewal;
 }
@@ -331,7 +334,7 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *requ
     url.size = is_off ? 0 : url.size;
     struct hm_module_change changes[ZONES_MAX] = {hm_https_change(ON, zone, url, &arena)};
     size_t count = 1;
-    zone.data = changes[0].key.data + strlen(ON); /* in lower case */
+    zone.data = changes[0].key.data + strlen(ON); /* the key has the zone in lower case */
     const char *wrong = request->body.size > SWITCH_MAX ? "the ACME directory URL is too long"
                         : is_off || !zone.size          ? NULL
                                                         : check_zone(zone, url);
@@ -384,7 +387,7 @@ void hm_orders_renew(struct hm_https *https, const struct hm_role_request *reque
     struct hm_name service;
     struct hm_module_change change =
         hm_https_change(HM_HTTPS_ORDER, site, hm_bytes_of_text("+0 0"), &arena);
-    site.data = change.key.data + strlen(HM_HTTPS_ORDER); /* in lower case */
+    site.data = change.key.data + strlen(HM_HTTPS_ORDER); /* the key has the site in lower case */
     if (!hm_https_find(https, HM_HTTPS_ORDER, site) || !hm_orders_authority(https, site) ||
         (!is_wildcard(site) && !hm_module_vhost(https->ctx, site, &service))) {
         hm_https_refuse(
@@ -434,7 +437,7 @@ static hm_ms read_current(const struct hm_https *https, struct hm_buf *certifica
     hm_ms next = hm_orders_next_look(details.from_ms, details.until_ms);
     const uint8_t *to = memmem(text.data, text.size, end, strlen(end));
     if (next <= hm_wall_ms() || !to || memcmp(text.data, begin, strlen(begin)) != 0) {
-        return 0; /* or its key comes first */
+        return 0; /* renewal is due, or the text does not begin with a certificate */
     }
     hm_buf_append(certificate, text.data, (size_t)(to - text.data) + strlen(end));
     return next;

@@ -15,14 +15,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SCOPE               HM_HTTPS_SCOPE
-#define REMOTE_CHALLENGES   HM_HTTPS_FEDERATION_ROLE HM_CHALLENGES_SCOPE_SUFFIX
-#define WRITE_MS            5000
-#define CHANGE_BYTES_MAX    (900u << 10) /* per command, to fit one log entry */
-#define HM_CERTIFICATES_MAX 1000u        /* listing all of them takes 0.1 s */
-#define TEXT_BYTES_MAX      (32u << 10)  /* maximum size of a certificate */
-#define CLOCKS_APART_MS     600000u      /* tolerated clock skew of a CA */
-#define CHANGES_MAX         256u         /* maximum changes in a write */
+#define SCOPE             HM_HTTPS_SCOPE
+#define REMOTE_CHALLENGES HM_HTTPS_FEDERATION_ROLE HM_CHALLENGES_SCOPE_SUFFIX
+#define WRITE_MS          5000
+/* Maximum size of one command's changes, so that they fit into one log entry. */
+#define CHANGE_BYTES_MAX (900u << 10)
+/* Maximum number of certificates; listing all of them takes 0.1 s. */
+#define HM_CERTIFICATES_MAX 1000u
+#define TEXT_BYTES_MAX      (32u << 10) /* maximum size of a certificate */
+#define CLOCKS_APART_MS     600000u     /* tolerated clock skew of a CA */
+#define CHANGES_MAX         256u        /* maximum changes in a write */
 
 /* ---- records ---- */
 
@@ -299,7 +301,7 @@ bool hm_https_is_ready(struct hm_https *https, uint64_t token)
 {
     bool is_ready = hm_shared_secret_want(&https->secret, https->ctx);
     if (!is_ready) {
-        hm_https_refuse(https, token, HM_BUSY, /* the CLI retries */
+        hm_https_refuse(https, token, HM_BUSY, /* the CLI retries on HM_BUSY */
                         "the nginx nodes do not have the certificate encryption key yet: try "
                         "again. If all nodes that had the key are permanently lost, first remove "
                         "the certificates that `hivemind https list` shows as not readable, and "
@@ -353,7 +355,7 @@ static void keep_ordered(const struct hm_https *https, struct hm_certificate_nam
 static bool has_exposed_key(const struct hm_https *https, const struct hm_certificate *certificate,
                             const struct hm_certificate_names *names)
 {
-    struct hm_bytes last = {0}; /* many sites may have one certificate */
+    struct hm_bytes last = {0}; /* the previous certificate, since many sites may share one */
     for (size_t i = 0; i < names->count; i++) {
         HM_LOCAL_KEY(text);
         HM_LOCAL(hm_buf, why);
@@ -380,7 +382,8 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, next);
-    HM_LOCAL(hm_buf, from_scratch); /* re-encrypted, in case the secret has been rotated */
+    /* The certificate re-encrypted, in case the secret has been rotated. */
+    HM_LOCAL(hm_buf, from_scratch);
     HM_LOCAL_KEY(text);
     HM_LOCAL(hm_certificate, certificate);
     struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX];

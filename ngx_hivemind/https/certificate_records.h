@@ -29,12 +29,13 @@ struct hm_order {
     hm_ms next_look;  /* next renewal check if the certificate is not due yet; otherwise 0 */
     bool is_renewal;  /* forced renewal of a valid certificate */
     bool was_cut;     /* the site's last order was interrupted, and may have left a DNS record */
-    size_t authority; /* index into silent_until */
+    size_t authority; /* index of the order's CA in silent_until */
     /* Challenge state. */
     bool is_by_dns;
-    hm_ms shown_at;     /* when the challenge should have propagated; 0: none from uacme yet */
+    /* When the challenge should have propagated; 0: uacme has not provided a challenge yet. */
+    hm_ms shown_at;
     uint64_t ask;       /* id of the pending request to the dns role; 0: none */
-    uint64_t published; /* index of the record; 0: it is not committed yet */
+    uint64_t published; /* log index of the challenge's record; 0: not committed yet */
     bool is_proved;     /* the result of publishing the challenge was sent to uacme */
     /* Unix times until which this node leaves unreachable CAs to other nodes. Indexed by the log
      * index of the CA's record, modulo the array size. */
@@ -49,7 +50,7 @@ struct hm_https {
     uint64_t shown;           /* index of the latest record that is in the table */
     uint64_t version;         /* version of records and sites at the last scan; 0: rescan all */
     /* The change that a command waits for. */
-    uint64_t write; /* 0: none */
+    uint64_t write; /* id of the pending write; 0: none */
     uint64_t token;
     struct hm_buf reply_text;
     struct hm_order order;
@@ -63,8 +64,9 @@ struct hm_https {
 #define HM_HTTPS_CHALLENGES_SCOPE "nginx" HM_CHALLENGES_SCOPE_SUFFIX
 #define HM_HTTPS_FEDERATION_ROLE  "dc"
 
-#define HM_HTTPS_SITE    "site "
-#define HM_HTTPS_ORDER   "order " /* this kind and the next: see certificate_orders.h */
+#define HM_HTTPS_SITE "site "
+/* Key prefix; certificate_orders.h describes this record kind and the next. */
+#define HM_HTTPS_ORDER   "order "
 #define HM_HTTPS_ACCOUNT "account "
 #define HM_HTTPS_ON      "on "
 #define HM_HTTPS_VHOST   "" /* for hm_https_next: the virtual hosts of the cluster */

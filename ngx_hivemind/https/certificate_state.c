@@ -20,7 +20,8 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
 {
     HM_LOCAL_KEY(text);
     hm_ms now = hm_wall_ms(), until = hm_certificate_choose(https->writer->table, site, &text);
-    if (until > details->until_ms) { /* it has expired, and a wildcard certificate is served */
+    /* The site's certificate has expired, and a wildcard certificate is served. */
+    if (until > details->until_ms) {
         details->from_ms = now;
         details->until_ms = until;
     }

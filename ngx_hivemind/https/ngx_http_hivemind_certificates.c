@@ -11,8 +11,9 @@
 /* This worker's cache of parsed certificates, by site hash. Parsing takes a third as long as a
  * handshake. */
 static struct loaded {
-    uint64_t generation; /* generation of the table; 0: empty */
-    hm_ms until;         /* Unix time at which the choice must be reevaluated */
+    /* Generation of the table when the entry was loaded; 0: the entry is empty. */
+    uint64_t generation;
+    hm_ms until; /* Unix time at which the choice must be reevaluated */
     struct hm_route_key site;
     struct hm_certificate certificate; /* all zero: the cluster has none for this site */
 } loaded[256];
@@ -25,8 +26,8 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
 {
     struct hm_route_key site;
     struct hm_bytes requested = hm_bytes_of_text(name ? name : "");
-    requested.size -=
-        requested.size && name[requested.size - 1] == '.'; /* as nginx does with the host */
+    /* Strip a final dot, as nginx does with the host name. */
+    requested.size -= requested.size && name[requested.size - 1] == '.';
     if (requested.size == 0 || !hm_route_key_set(&site, HM_ROUTE_CERTIFICATE, requested)) {
         return &fallback;
     }

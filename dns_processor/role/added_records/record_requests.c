@@ -16,7 +16,8 @@
 #include <stdlib.h>
 
 #define PAGE_BYTES (256u << 10)
-#define SERVED_MS  1000u /* shorter than the timeout for requests to peers */
+/* Time to wait until a change is served; shorter than the timeout for requests to peers. */
+#define SERVED_MS 1000u
 
 static enum hm_status add_record(struct hm_dns_name_change *change)
 {

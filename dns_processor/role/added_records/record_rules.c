@@ -13,7 +13,7 @@
 
 #include <string.h>
 
-#define PROOF_NAME "_acme-challenge" /* RFC 8555, section 8.4 */
+#define PROOF_NAME "_acme-challenge" /* label of the dns-01 challenge (RFC 8555, section 8.4) */
 #define PROOFS_MAX 100u
 
 bool hm_dns_accepts_records(const struct hm_module_ctx *ctx, const char *zone)

@@ -15,7 +15,7 @@ struct hm_dns_name_change {
     struct hm_dns_name name;
     char text[HM_DNS_NAME_TEXT_BYTES];     /* the full name */
     struct hm_bytes key;                   /* key of the name's record */
-    const struct hm_module_record *record; /* NULL if none is committed */
+    const struct hm_module_record *record; /* the name's committed record; NULL: none */
     struct hm_dns_static own;              /* static records being edited */
     struct hm_dns_static file;             /* records from the zone's configuration */
     /* Set if the caller knows that the cluster does not use the name. Skips that check. */

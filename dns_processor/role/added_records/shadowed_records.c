@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#define ANNOUNCED_MAX 65u /* names per announcement: a service and its virtual hosts */
+#define ANNOUNCED_MAX 65u /* maximum names per announcement: a service and its virtual hosts */
 /* Size limit of `reported`. Above the limit, the buffer is cleared and all warnings are logged
  * again. */
 #define REPORTED_BYTES_MAX (64u << 10)

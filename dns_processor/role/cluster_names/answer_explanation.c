@@ -28,7 +28,7 @@ static const char *const holders[] = {
     [HM_DNS_HOLDER_RECORDS] = "records",
 };
 
-#define INSTANCES_MAX 1000u /* limit for the instances in an answer */
+#define INSTANCES_MAX 1000u /* maximum number of instances listed in an explanation */
 #define SITES_MAX     64u
 
 /* ---- the answer ---- */

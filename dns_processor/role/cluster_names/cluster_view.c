@@ -243,7 +243,8 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     bool needs_ipv6 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 6) &&
                       (needs_ipv4 || HM_FIND(out->addresses, vips, one, one->addr.family == 6));
     for (int all = 0; all < 2 && (needs_ipv4 || needs_ipv6) && out->address_count == vips; all++) {
-        for (size_t i = 0; i < proxies->address_count; i++) { /* second pass: all are down */
+        /* The second pass runs if all nginx members are down, and adds them anyway. */
+        for (size_t i = 0; i < proxies->address_count; i++) {
             const struct hm_addr *addr = &proxies->addresses[i].addr;
             if ((addr->family == 4 ? needs_ipv4 : needs_ipv6) &&
                 (all || !is_out(&nginx, addr, false))) {

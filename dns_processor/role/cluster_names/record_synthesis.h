@@ -14,8 +14,8 @@ struct hm_dns_synthesis {
     struct hm_dns_view view;
     struct hm_dns_writer *writer;
     uint32_t ttl_most;                     /* limit for all TTLs; 0: none */
-    struct hm_dns_build *build;            /* for the current zones; NULL: none yet */
-    struct hm_dns_delegations delegations; /* match the zones in `build` */
+    struct hm_dns_build *build;            /* builds the current zones; NULL: not created yet */
+    struct hm_dns_delegations delegations; /* the delegations that `build` was created with */
     struct hm_dns_rebuild_queue queue;     /* names that still have to be built */
     bool has_room;                         /* false while the writer's queue is full */
     uint64_t proxies;                      /* hash of the addresses of all nginx members */

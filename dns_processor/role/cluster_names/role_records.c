@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define KEY_BYTES 320u /* fits most keys; small allocations are faster */
+#define KEY_BYTES 320u /* arena chunk size that fits most keys; small allocations are faster */
 
 bool hm_dns_role_of_scope(const struct hm_name *scope, const char *suffix, struct hm_name *role)
 {

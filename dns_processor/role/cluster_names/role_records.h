@@ -19,8 +19,8 @@ uint64_t hm_dns_role_records_version(const struct hm_records *records);
 
 struct hm_dns_role_record {
     struct hm_name role;
-    struct hm_bytes name; /* relative to the zone; valid until the records change */
-    uint64_t index;       /* index of its last change */
+    struct hm_bytes name; /* DNS name, relative to the zone; valid until the records change */
+    uint64_t index;       /* log index of the record's last change */
     struct hm_dns_addresses addresses;
 };
 
@@ -63,7 +63,7 @@ struct hm_dns_vhost_address {
     struct hm_name role;
     struct hm_addr addr;
     struct hm_bytes key;  /* the address as text */
-    struct hm_bytes zone; /* empty: all zones */
+    struct hm_bytes zone; /* the zone that the address applies to; empty: all zones */
 };
 
 /* Gets the next approved address. `approvals` is a walk over all of HM_DNS_SCOPE_APPROVALS. The

@@ -10,7 +10,7 @@
 
 #define NONCE_BYTES crypto_aead_xchacha20poly1305_ietf_NPUBBYTES
 #define MAC_BYTES   crypto_aead_xchacha20poly1305_ietf_ABYTES
-#define SEALED      1 /* first byte of a record: method of encryption */
+#define SEALED      1 /* first byte of a key record; identifies the encryption method */
 #define HEAD_BYTES  (1 + NONCE_BYTES)
 
 _Static_assert(HM_SHARED_SECRET_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES,

@@ -10,7 +10,8 @@
 #include <sodium.h>
 #include <string.h>
 
-#define STORED_MAX (1u + HM_DNS_TSIG_SECRET_MAX) /* one byte for the algorithm, then the secret */
+/* Maximum size of a stored key: one byte for the algorithm, then the secret. */
+#define STORED_MAX (1u + HM_DNS_TSIG_SECRET_MAX)
 
 struct hm_dns_tsig_key_requests {
     struct hm_dns_tsig_keys *table; /* used by the server threads; NULL if no keys */
@@ -204,8 +205,8 @@ static void reply_with_keys(struct hm_dns *dns, const struct hm_role_request *re
             break;
         }
     }
-    hm_buf_reserve(&body, 64 + HM_DNS_NAME_TEXT_BYTES +
-                              HM_DNS_TSIG_SECRET_MAX); /* no realloc leaks a copy */
+    /* Avoid a realloc that would leave a copy of the secret. */
+    hm_buf_reserve(&body, 64 + HM_DNS_NAME_TEXT_BYTES + HM_DNS_TSIG_SECRET_MAX);
     hm_dns_key_items_write(&list, &body);
     hm_module_reply(dns->ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&body)});
     sodium_memzero(&key, sizeof key);

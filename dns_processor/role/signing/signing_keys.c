@@ -19,11 +19,13 @@
 
 #define WRITE_MS         20000u
 #define OPTION_BYTES_MAX 64u
-#define LOOK_MS          5000u /* interval of checks; the clock may be changed meanwhile */
-#define CLOCK_MS         100u  /* interval during a clock comparison */
+/* Interval between checks for due key steps; bounded, because the system clock may be changed
+ * meanwhile. */
+#define LOOK_MS  5000u
+#define CLOCK_MS 100u /* interval between checks during a clock comparison */
 
 struct hm_dns_signing_keys {
-    struct hm_dnssec_signer *signers; /* one per configured zone */
+    struct hm_dnssec_signer *signers; /* one signer per configured zone */
     size_t signer_count;
     uint64_t write;                /* the pending write of a zone's state; 0: none */
     struct hm_dnssec_state writes; /* the state that is being written */
@@ -81,7 +83,7 @@ static bool is_wanted(const struct hm_dns *dns, const char *zone)
 
 /* The setting `dnssec` of a zone. */
 struct wish {
-    enum hm_dnssec_algorithm algorithm; /* 0 if unknown to this release */
+    enum hm_dnssec_algorithm algorithm; /* the configured algorithm; 0 if unknown to this release */
     uint32_t days; /* maximum age of a key; 0: it is replaced by command only */
     bool compact;  /* compact denial (RFC 9824) */
 };
@@ -434,7 +436,8 @@ static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply
         return false;
     }
     signing->write = 0;
-    if (signing->new_key.size && answer->status == HM_OK) { /* another node may win */
+    /* The write fails if another node commits a key first. */
+    if (signing->new_key.size && answer->status == HM_OK) {
         hm_module_log(dns->ctx, HM_LOG_INFO, "zone key created", "%.*s", HM_TEXT(signing->new_key));
     }
     hm_buf_clear(&signing->new_key);

@@ -29,7 +29,7 @@
 #define TRIES_MAX 6u
 /* A secondary that is unresponsive for this long is reported, even if its zone keeps changing. */
 #define SILENT_MS   60000u
-#define MESSAGE_MAX 1024u /* size without the signature */
+#define MESSAGE_MAX 1024u /* maximum size of a NOTIFY message without its signature */
 
 #define FLAG_QR       0x8000
 #define FLAG_OPCODE   0x7800
@@ -48,10 +48,10 @@ struct target {
     uint16_t id;
     size_t key;     /* index of the TSIG key to sign with */
     unsigned tries; /* number of tries since the last change, or since the last answer */
-    bool again;     /* acknowledged; now being repeated once */
+    bool again;     /* the NOTIFY was acknowledged, and is being repeated once */
     hm_ms sent_at;
     hm_ms silent_since; /* time of the first unacknowledged NOTIFY; 0: none */
-    hm_ms answered_at;  /* 0 if not acknowledged since the last change */
+    hm_ms answered_at;  /* time of the acknowledgment; 0: none since the last change */
     hm_ms changed_at;   /* time of the last change; 0 if none since startup */
     /* Time of the next try; HM_NEVER: the last change was acknowledged, or there were too many
      * tries. */

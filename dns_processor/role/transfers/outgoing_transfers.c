@@ -45,9 +45,9 @@ struct owned {
 /* The last transfer of a zone to a secondary. */
 struct taken {
     struct hm_dns_name zone;
-    struct hm_addr client; /* without its port */
+    struct hm_addr client; /* address of the secondary, without its port */
     uint32_t serial;
-    uint64_t time_ms; /* Unix time */
+    uint64_t time_ms; /* Unix time of the transfer */
     bool warned;      /* it was logged that the secondary has a higher serial */
 };
 

@@ -30,14 +30,15 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define STATES_PER_REPLY_MAX 1500u /* zone states per reply */
-#define REFRESHES_MAX        8u    /* concurrent refreshes, with one thread each */
-#define SILENT_RETRY_MAX_S   60u   /* longest delay between tries while there is no image */
+#define STATES_PER_REPLY_MAX 1500u /* maximum number of zone states in one reply */
+#define REFRESHES_MAX        8u  /* maximum number of concurrent refreshes, with one thread each */
+#define SILENT_RETRY_MAX_S   60u /* longest delay between tries while there is no image */
 #define NOTIFIED_MS          1000u /* shortest interval between checks because of notifications */
 #define TIME_MAX_S           2419200u /* four weeks: limit for the intervals `refresh` and `retry` */
 #define KEEP_MS              60000u   /* shortest interval between writes of a zone to the disk */
-#define SAVE_FRACTION        8u       /* the saved time may lag by 1/8 of the expiry time */
-#define FILE_FORMAT_VERSION  1u
+/* The last check time is saved again after 1/8 of the zone's expiry time. */
+#define SAVE_FRACTION       8u
+#define FILE_FORMAT_VERSION 1u
 
 /* Offsets of the times in an SOA record's data, from its end. */
 enum { REFRESH_AT = 16, RETRY_AT = 12, EXPIRE_AT = 8 };
@@ -53,23 +54,24 @@ struct zone {
     char *name;
     struct hm_buf value; /* last valid value of the setting: its primaries */
     bool reported;       /* a NOTIFY is waiting for the node's thread */
-    bool refusal_posted; /* a rejected NOTIFY was posted since the last valid one */
+    /* A rejected NOTIFY was reported to the node's thread since the last valid NOTIFY. */
+    bool refusal_posted;
 
     struct hm_dns_image *image; /* latest version; NULL: none */
-    struct running *running;    /* NULL: no refresh is running */
+    struct running *running;    /* the refresh in progress; NULL: none */
     bool expired;               /* the zone is no longer served */
     bool again;                 /* a notification has arrived during the refresh */
-    bool is_later;              /* newer than on all responding primaries */
-    bool whole;                 /* force a full transfer, ignoring the serial */
-    uint64_t token;             /* command waiting for that transfer; 0: none */
-    bool is_in_write;           /* the zone's file is being written */
-    bool is_unkept;             /* the last write of the file failed */
-    size_t first;               /* index of the primary to query first */
-    size_t requested;           /* index of the primary queried last */
-    unsigned failures;          /* number of failures since the last success */
-    struct hm_buf why;          /* last error */
-    hm_ms checked_at;           /* time of the last success, or the start of the node */
-    hm_ms started_at;           /* start of the last refresh */
+    bool is_later;     /* the local version is newer than the version on all responding primaries */
+    bool whole;        /* force a full transfer, ignoring the serial */
+    uint64_t token;    /* command waiting for that transfer; 0: none */
+    bool is_in_write;  /* the zone's file is being written */
+    bool is_unkept;    /* the last write of the file failed */
+    size_t first;      /* index of the primary to query first */
+    size_t requested;  /* index of the primary queried last */
+    unsigned failures; /* number of failures since the last success */
+    struct hm_buf why; /* last error */
+    hm_ms checked_at;  /* time of the last success, or the start of the node */
+    hm_ms started_at;  /* start of the last refresh */
     hm_ms refresh_at;
     hm_ms expire_at;
     hm_ms keep_at; /* time of the next write to the disk; HM_NEVER: nothing to write */
@@ -81,11 +83,12 @@ struct hm_dns_secondary_zones {
     /* Must be the first field, because the threads have a pointer to it. */
     struct hm_dns_notified notified;
     struct hm_module_ctx *ctx;
-    pthread_mutex_t lock; /* the node's thread, the only writer, reads without locking */
+    /* Protects the zones; the node's thread, the only writer, reads without locking. */
+    pthread_mutex_t lock;
     struct zone *zones;
     size_t count;
     struct hm_index by_name;
-    struct running *running[REFRESHES_MAX]; /* NULL: free */
+    struct running *running[REFRESHES_MAX]; /* refreshes in progress; NULL: a free slot */
     struct hm_dns_secondary_files files;
     int stop_fd;
     bool is_started; /* the zones on disk are loaded */

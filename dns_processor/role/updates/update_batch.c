@@ -13,7 +13,7 @@
 
 /* Limit for the names: a write has at most 256 conditions, and as many changes. */
 #define NAMES_MAX  (256u - HM_DNS_SIGNED_CHANGES_MAX)
-#define BYTES_MAX  (512u << 10) /* limit for the size of the records in a write */
+#define BYTES_MAX  (512u << 10) /* maximum total size of the records in one write */
 #define OTHERS_MAX 16u
 
 /* A name that the updates read or change. */
@@ -24,10 +24,12 @@ struct hm_dns_batch_name {
     /* Types whose records come from the cluster or a file, and cannot be changed. */
     uint16_t others[OTHERS_MAX];
     size_t other_count;
-    bool changes;             /* false: the name is only read, which needs a condition */
-    size_t size;              /* size of its records, if it changes */
-    size_t changed_by;        /* number of the last update that changed it; 0: none */
-    struct hm_dns_static own; /* its records before that update */
+    /* An update changes the name; false: the name is only read, so the write needs a condition
+     * on it. */
+    bool changes;
+    size_t size;              /* size of the name's records in bytes, if `changes` */
+    size_t changed_by;        /* number of the last update that changed the name; 0: none */
+    struct hm_dns_static own; /* the name's records before update `changed_by` */
     size_t own_size;
     bool static_changes;
 };
@@ -323,7 +325,7 @@ static bool add_record(struct judged *judged, struct hm_dns_batch_name *name,
     change->ttl = hm_min(record->ttl, HM_DNS_STATIC_TTL_MAX);
     change->rdata = record->rdata;
     if (record->type == HM_DNS_CNAME ||
-        record->type == HM_DNS_DNAME) { /* a new one replaces the old one */
+        record->type == HM_DNS_DNAME) { /* a new CNAME or DNAME replaces the old record */
         (void)hm_dns_static_remove(&change->own, record->type, (struct hm_bytes){0});
     }
     bool added =
@@ -361,10 +363,10 @@ static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name
         is_apex && !is_whole && servers &&
         HM_FIND(servers->rdata, servers->count, one, hm_bytes_equal(*one, record->rdata));
     for (size_t i = 0; i < name->other_count; i++) {
-        bool stays =
-            is_apex && name->others[i] == HM_DNS_NS &&
-            (is_whole || is_static_server ||
-             hm_dns_image_find_set(name->committed, HM_DNS_NS)->count == 1); /* section 3.4.2.4 */
+        /* These apex NS records cannot be deleted (RFC 2136, section 3.4.2.4). */
+        bool stays = is_apex && name->others[i] == HM_DNS_NS &&
+                     (is_whole || is_static_server ||
+                      hm_dns_image_find_set(name->committed, HM_DNS_NS)->count == 1);
         if (!stays && (is_all || name->others[i] == record->type)) {
             return refuse_others(judged, name);
         }
@@ -401,7 +403,7 @@ static bool make_change(struct judged *judged, const struct hm_dns_update_record
         return reject_update(judged, HM_DNS_REFUSED, NULL);
     }
     if (record->type == HM_DNS_SOA && record->rr_class != HM_DNS_CLASS_IN) {
-        return true; /* the SOA record cannot be deleted (section 3.4.2.3) */
+        return true; /* the SOA record cannot be deleted (RFC 2136, section 3.4.2.3) */
     }
     keep_before(judged, name);
     return record->rr_class == HM_DNS_CLASS_IN ? add_record(judged, name, record)

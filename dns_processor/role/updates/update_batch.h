@@ -18,7 +18,7 @@ struct hm_dns_update_zone {
  * because a conflict would delay all other updates. */
 #define HM_DNS_CONTESTED_MAX 16u
 struct hm_dns_contested {
-    uint64_t names[HM_DNS_CONTESTED_MAX]; /* hashes */
+    uint64_t names[HM_DNS_CONTESTED_MAX]; /* hashes of the contested names */
     size_t count;
     size_t next; /* index that the next name gets */
 };
@@ -29,9 +29,10 @@ struct hm_dns_update_batch {
     const struct hm_dns_contested *contested;
     struct hm_dns_batch_name **names; /* names that the updates read or change */
     size_t name_count;
-    size_t bytes;        /* size of their records */
+    size_t bytes;        /* total size of the records of `names` */
     size_t update_count; /* number of updates in the write */
-    bool is_contested;   /* true: for contested names only; false: for other names only */
+    /* true: the batch takes only updates of contested names; false: only updates of other names. */
+    bool is_contested;
     bool is_full;
     struct hm_module_write write;
 };

@@ -30,7 +30,7 @@ struct update {
     struct hm_dns_tsig tsig;
     hm_ms until;             /* deadline; 0: the update was not processed yet */
     enum hm_dns_rcode rcode; /* the answer once the write is committed */
-    uint16_t question_size;  /* for building the response, like `edns` */
+    uint16_t question_size;  /* size of the question; needed to build the response, like `edns` */
     bool edns;
     size_t size;
     uint8_t message[];
@@ -69,13 +69,13 @@ struct hm_dns_updates {
     struct list waiting;
     struct list written; /* the updates in `batch` */
     struct hm_dns_update_batch batch;
-    struct hm_dns_signatures signatures; /* signatures of those updates */
+    struct hm_dns_signatures signatures; /* signatures of the updates in `batch` */
     struct hm_dns_contested contested;
     bool contested_turn; /* the next batch is for contested names */
     enum state state;
     uint64_t write;
     uint64_t index;
-    hm_ms until; /* deadline of the state */
+    hm_ms until; /* deadline for leaving `state` */
     hm_ms look_at;
     bool posted;
     uint64_t counts[HM_DNS_NOTZONE + 1];

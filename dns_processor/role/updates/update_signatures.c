@@ -11,10 +11,11 @@
 #include <string.h>
 
 #define SCOPE        HM_DNS_SCOPE_UPDATES
-#define SECOND_BYTES 13u /* 12 digits and a final 0 */
+#define SECOND_BYTES 13u /* size of a timestamp as text: 12 hexadecimal digits and a NUL */
 #define ENTRY_BYTES  8u
-#define ENTRIES_MAX  2048u /* per record */
-#define RECORDS_MAX  4096u /* for all servers; the oldest are evicted */
+#define ENTRIES_MAX  2048u /* maximum number of signatures in one record */
+/* Maximum number of records of all servers together; the oldest are evicted. */
+#define RECORDS_MAX 4096u
 /* A server accepts a signature for HM_DNS_TSIG_FUDGE_MAX after signing, by its local clock. */
 #define RETENTION_S (2u * HM_DNS_TSIG_FUDGE_MAX)
 

@@ -7,7 +7,7 @@
 
 struct hm_dns_committed_hosts {
     struct hm_module_ctx *ctx;
-    struct hm_committed_hosts *table; /* NULL: no zone needs it */
+    struct hm_committed_hosts *table; /* the committed hosts; NULL if no zone needs them */
 };
 
 /* `hosts` must outlive the view. */

@@ -27,12 +27,12 @@ struct published {
     char *zone; /* the configured zone; for a reverse zone, its owner */
     /* The last job submitted to the publisher: */
     struct hm_dns_image *plain; /* image without signatures */
-    uint64_t signer;            /* hash of the signer; 0: none */
-    uint32_t base;              /* base of the serial (serials.c); 0: received */
-    bool received;              /* true: a zone of another server */
+    uint64_t signer;            /* hash of the signer; 0: the zone is unsigned */
+    uint32_t base;              /* base of the serial (serials.c); 0 for a secondary zone */
+    bool received;              /* a secondary zone, transferred from another server */
     /* The result, which only the publisher changes, with the lock: */
-    struct hm_dns_image *image;    /* NULL: none yet */
-    struct hm_dns_image *image_of; /* `plain` that `image` was made from */
+    struct hm_dns_image *image;    /* the published image; NULL: none yet */
+    struct hm_dns_image *image_of; /* the value of `plain` that `image` was made from */
     uint64_t image_signer;
     struct hm_dns_history history;
     bool has_changed; /* the subsystems have not been notified yet */
@@ -41,7 +41,7 @@ struct published {
 struct hm_dns_committed_zones {
     struct hm_module_ctx *ctx;
     struct hm_dns_committed_hosts hosts;
-    struct hm_dns_committed_zone **zones; /* the needed zones */
+    struct hm_dns_committed_zone **zones; /* the zones whose images are needed */
     size_t zone_count;
     struct hm_dns_slice slice;
     uint32_t serial;  /* serial of the event whose changes are being reported */
@@ -147,9 +147,9 @@ struct publication {
     struct published *published;
     struct hm_dns_image *plain;
     struct hm_dns_image *answered;  /* the signed image being served, or NULL */
-    struct hm_dnssec_signer signer; /* only if `signed_by` is not 0 */
+    struct hm_dnssec_signer signer; /* valid only if `signed_by` is not 0 */
     uint64_t signed_by;
-    bool is_new; /* drop the history */
+    bool is_new; /* the zone's history must be dropped */
 };
 
 /* Signs and publishes an image. In a signed zone each event is a step of the history, because the
@@ -618,7 +618,8 @@ static void post_shown(void *context)
 
 static enum hm_status start_publisher(struct hm_dns *dns, struct hm_buf *)
 {
-    if (hm_module_post(dns->ctx, on_shown, NULL)) { /* false in the simulator */
+    /* Posting fails in the simulator, which has only one thread. */
+    if (hm_module_post(dns->ctx, on_shown, NULL)) {
         hm_dns_writer_start(dns->committed_zones->publisher, post_shown, dns->ctx);
     }
     return HM_OK;

@@ -33,7 +33,7 @@ static void store_name(void *context, const struct hm_dns_zone *of, const struct
  * previous image, the differences from the fresh image are applied to the previous image. */
 struct hm_dns_sharing {
     struct hm_dns_image_walk walk;
-    struct hm_dns_image *shared; /* the last image with the differences so far */
+    struct hm_dns_image *shared; /* the previous image, with the differences found so far applied */
 };
 
 /* Applies the names that were composed since `*image` to it. */

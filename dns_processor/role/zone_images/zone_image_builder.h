@@ -9,9 +9,9 @@
 /* An image: of the zone, or of one of its reverse zones. */
 struct hm_dns_composed {
     struct hm_dns_name apex;
-    const struct hm_dns_zone *zone;      /* in the builder's map */
+    const struct hm_dns_zone *zone;      /* the zone in the builder's map */
     struct hm_dns_image *image;          /* last complete image, or NULL */
-    struct hm_dns_image_changes changes; /* names composed since `image` */
+    struct hm_dns_image_changes changes; /* names rebuilt since `image` was completed */
     struct hm_dns_image *fresh;          /* the partial new image during a full rebuild, or NULL */
     struct hm_dns_sharing *sharing;
 };

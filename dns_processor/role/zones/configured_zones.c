@@ -10,8 +10,9 @@
 
 #include <string.h>
 
-#define ARENA_BYTES 256u         /* a zone has few settings, and there may be thousands */
-#define BYTES_MAX   (256u << 10) /* limit for a write with several zones */
+/* Arena chunk size; small, because a zone has few settings and there may be thousands of zones. */
+#define ARENA_BYTES 256u
+#define BYTES_MAX   (256u << 10) /* maximum size of a write that contains several zones */
 
 /* ---- the configuration ---- */
 
@@ -351,7 +352,7 @@ uint32_t hm_dns_serial_base(const struct hm_records *records, const char *zone)
         return 0;
     }
     struct hm_reader in = hm_reader_of(value);
-    return hm_get_u32(&in); /* 0: the form is unknown to this release */
+    return hm_get_u32(&in); /* returns 0 if this release does not know the format */
 }
 
 static bool look_at(struct hm_dns_named *zone, const struct hm_records *records)

@@ -14,7 +14,7 @@
 enum hm_dns_agreement {
     HM_DNS_ZONE_UNKNOWN, /* no settings are committed, or they are not known yet */
     HM_DNS_ZONE_AGREED,  /* the committed settings are equal to the file's */
-    HM_DNS_ZONE_DIFFERS, /* they differ; the committed ones are served */
+    HM_DNS_ZONE_DIFFERS, /* the committed settings differ from the file's, and are served */
     /* The committed settings cannot be parsed; the last valid ones are served. */
     HM_DNS_ZONE_UNSOUND,
 };
@@ -32,15 +32,15 @@ struct hm_dns_named {
     struct hm_arena file_arena;
     struct hm_dns_record file;
     struct hm_buf file_bytes;    /* settings of the file in committed form, without `file.parts` */
-    enum hm_dns_sources sources; /* last valid committed value */
+    enum hm_dns_sources sources; /* the last valid committed sources */
     struct hm_dns_file_option content; /* committed content of the zone file */
     /* The zone is new and its zone file is not committed yet. The zone returns SERVFAIL
      * meanwhile, because resolvers would cache NXDOMAIN. */
     bool awaits_first_commit;
-    struct hm_dns_shown_tags shown; /* last valid committed value */
-    struct hm_dns_soa_settings soa; /* last valid committed value */
-    bool host_names;                /* last valid committed value */
-    uint32_t serial_base;           /* committed base (serials.c) */
+    struct hm_dns_shown_tags shown; /* the last valid committed tag filter */
+    struct hm_dns_soa_settings soa; /* the last valid committed SOA settings */
+    bool host_names;                /* publish HOST.ZONE too; the last valid committed setting */
+    uint32_t serial_base;           /* committed base of the serial (serials.c) */
     uint64_t options_hash;          /* hash of the options for the fields above */
     enum hm_dns_agreement agreement;
     uint64_t index; /* index of the committed settings; 0: none */
@@ -53,20 +53,21 @@ struct hm_dns_named {
     bool crowded; /* another zone of the cluster has the name of one of its reverse zones */
     bool commits; /* the file was changed and reloaded: commit `edits` */
     struct hm_dns_file_edits edits;
-    bool in_write;        /* the settings are in the pending write */
-    bool refused;         /* the last write failed, and not by a conflict */
-    bool wants_consul;    /* the file has `compat: consul` */
-    bool consul;          /* the zone has Consul's names (consul_names.h) */
-    bool reported;        /* it was logged that the settings differ */
-    hm_ms write_at;       /* earliest time of the next write */
-    hm_ms exported_until; /* its images are kept until then, for an export (committed_zones.h) */
+    bool in_write;     /* the settings are in the pending write */
+    bool refused;      /* the last write failed for a reason other than a conflict */
+    bool wants_consul; /* the file has `compat: consul` */
+    bool consul;       /* the zone has Consul's names (consul_names.h) */
+    bool reported;     /* it was logged that the settings differ */
+    hm_ms write_at;    /* earliest time of the next write */
+    /* The zone's images are kept for an export until this time (committed_zones.h). */
+    hm_ms exported_until;
 };
 
 /* A zeroed struct is valid and empty. */
 struct hm_dns_zones {
     struct hm_dns_named *items; /* in the order of the configuration */
     size_t count;
-    struct hm_index by_name; /* may be empty if there is only one zone */
+    struct hm_index by_name; /* index into `items`; may be empty if there is only one zone */
     hm_ms write_at;          /* next time to check whether something has to be written */
 };
 

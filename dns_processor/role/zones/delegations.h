@@ -13,9 +13,9 @@
 
 struct hm_dns_delegation {
     const char *name;          /* name of the delegated zone */
-    struct hm_dns_record zone; /* its settings, or its forward zone's */
-    uint64_t index;            /* index of the committed zone; 0: it comes from NS records */
-    bool copied;               /* it is a secondary zone */
+    struct hm_dns_record zone; /* settings of the zone; for a reverse zone, of its forward zone */
+    uint64_t index; /* log index of the committed zone; 0: the delegation comes from NS records */
+    bool copied;    /* it is a secondary zone */
 };
 
 /* A zeroed struct is valid and empty. */

@@ -26,9 +26,10 @@
 /* The zone file of one zone in the configuration. */
 struct source {
     char *zone;
-    char *path;               /* NULL: the zone has no file */
+    char *path;               /* path of the zone file; NULL: the zone has no file */
     struct hm_conf_origin at; /* position in the configuration; owns `at.file` */
-    bool is_unread;           /* not read yet, so it cannot be compared */
+    /* The file was not read yet, so it cannot be compared with the committed content. */
+    bool is_unread;
     /* The same zone before the reload: */
     bool was_known;
     bool was_broken;
@@ -52,7 +53,7 @@ struct hm_dns_file_sources {
     hm_ms read_at;           /* time to read the next file, or HM_NEVER */
     uint64_t write;          /* the pending write; 0: none */
     hm_ms look_at;
-    size_t next; /* the file to look at next */
+    size_t next; /* index of the next file to check */
 };
 
 static void free_sources(struct hm_dns_file_sources *sources)
@@ -185,7 +186,7 @@ struct plan {
     const struct hm_records *records;
     struct hm_arena arena;
     struct hm_module_write write;
-    size_t bytes; /* total size of its blocks */
+    size_t bytes; /* total size of the blocks in `write` */
     bool is_full;
 };
 
@@ -222,8 +223,9 @@ static bool has_forged_blocks(const struct hm_records *records, const struct sou
         if (!hm_bytes_begin(tail, hm_bytes_of_text(source->option.generation))) {
             continue;
         }
+        /* Records and blocks have the same order. */
         if (count == source->blocks.count || !is_block_of(source, tail) ||
-            !has_value(at, source->blocks.items[count++].value)) { /* both are in order */
+            !has_value(at, source->blocks.items[count++].value)) {
             return true;
         }
     }

@@ -9,7 +9,9 @@
 
 #define HM_DNS_SCOPE_FILES "dns.zone_files"
 
-#define HM_DNS_BLOCK_BYTES_MAX  32768u /* a single name may exceed it */
+#define HM_DNS_BLOCK_BYTES_MAX                                        \
+    32768u /* maximum size of a block, unless a single name is larger \
+            */
 #define HM_DNS_GENERATION_BYTES sizeof("0123456789abcdef")
 
 /* The blocks of a zone file. A zeroed struct is valid, and empty. */

@@ -12,7 +12,7 @@
 
 #define ZONES_A_PAGE      128u
 #define NAMES_IN_TEXT_MAX 8u
-#define ZONE_SHOWN_BYTES  256u /* limit; a domain name is not longer */
+#define ZONE_SHOWN_BYTES  256u /* maximum bytes of a zone name shown in a reply */
 
 /* Truncates an untrusted string from a record so that it fits into a message. */
 static struct hm_bytes truncate_text(struct hm_bytes text)

@@ -17,20 +17,21 @@ struct hm_dns_zones;
 
 struct hm_dns_zone_server {
     struct hm_bytes key;  /* key of the record */
-    struct hm_bytes node; /* name in lower case */
-    uint64_t consumer;    /* index of the node's record in scope consumers; 0: there is none */
+    struct hm_bytes node; /* node name in lower case */
+    uint64_t consumer;    /* log index of the node's record in scope `consumers`; 0: none */
     bool counts;          /* the node has role dns */
     struct hm_addr addr;  /* address of the node */
-    bool failed;          /* it was removed because it failed; it may come back */
+    bool failed;          /* the node was removed because it failed, and may come back */
     bool is_host; /* the node also has role host, so that NODE.host.ZONE has its addresses */
-    const struct hm_addr *addresses; /* addresses of its DNS server; none: `addr` */
+    /* Addresses of the node's DNS server; if there are none, `addr` applies. */
+    const struct hm_addr *addresses;
     size_t address_count;
 };
 
 /* The name and addresses that this node publishes in its records. */
 struct hm_dns_self {
     const struct hm_name *name;
-    struct hm_addr *addresses; /* addresses of its DNS server, sorted */
+    struct hm_addr *addresses; /* addresses of this node's DNS server, sorted */
     size_t address_count;
 };
 

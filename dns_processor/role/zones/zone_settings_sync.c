@@ -5,7 +5,7 @@
 #include "dns_processor/role/zones/zone_servers.h"
 
 #define CHECK_MS          1000
-#define STRAYS_MAX        32u   /* in one write */
+#define STRAYS_MAX        32u   /* maximum number of stray records removed in one write */
 #define ARRIVAL_MS        10000 /* time allowed for a write to be applied locally */
 #define ITEMS_PER_REST_MS 100u  /* pause 1 ms per this many scanned items */
 
@@ -103,7 +103,7 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     }
     if (whole || dns->zones.count > HM_DNS_CLUSTER_ZONES_MAX) {
         write_zones(dns);
-    } else { /* the arriving change triggers an earlier check */
+    } else { /* an incoming change triggers an earlier check */
         dns->zones.write_at = now + CHECK_MS;
     }
     /* Rate-limit this scan: each changed record triggers it, and other nodes may change
