@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""programs.py DIR PACKAGE..: fills DIR with links to the programs that a bare Debian with these packages has: theirs, those
-of the packages that they need, and those of every Debian. The tests find no others, so a package that build.sh forgets to
-name is missed on every machine, and not first on a bare one."""
+"""programs.py DIR PACKAGE..: fills DIR with links to the programs of these packages, of their dependencies and of a
+minimal Debian. The tests can find no other programs, so a package that is missing from build.sh causes a failure on
+every machine, not only on a minimal one."""
 
 import os
 import pathlib

@@ -1,5 +1,5 @@
-"""Measures the time from a change of a record to its answer, on one server that has written it to disk: a node
-that is control node and DNS server, and other servers with DNS UPDATE (RFC 2136)."""
+"""Measures the time from a record change until a single server has persisted the change and serves it. Compares a
+node that is both control node and DNS server with other servers that use DNS UPDATE (RFC 2136)."""
 
 import contextlib
 import os

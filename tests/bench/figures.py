@@ -1,5 +1,5 @@
-"""The results of a bench: rows with our value, the goal and the value of the other program, as a table and as
-JSON."""
+"""Formats benchmark results as a table and as JSON. Each row has Hivemind's value, the goal and the other program's
+value."""
 
 import json
 

@@ -1,4 +1,5 @@
-"""Announces sites one after the other, and waits for each until all nginx show it with a certificate that curl trusts."""
+"""Announces sites one at a time, and waits until all nginx instances serve each site with a certificate that curl
+trusts."""
 
 import pathlib
 import statistics

@@ -1,5 +1,5 @@
-"""Requests of `ab` to an nginx under callgrind, whose upstreams have three servers. Its counts are written and
-reset each time that the status page is requested. The row `generated` is the server that `hivemind init` writes."""
+"""Sends requests with `ab` to nginx under callgrind, with three servers per upstream. Each request for the status
+page dumps and resets the counters. The row `generated` measures the server that `hivemind init` generates."""
 
 import re
 import subprocess

@@ -1,5 +1,5 @@
-"""Runs three control nodes and many hosts on loopback. Each reports what it knows of the others, in its log and
-through the role of reporter.c."""
+"""Runs three control nodes and many hosts on loopback. Each node reports membership changes in its log and through
+the role in reporter.c."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""Runs a Redis server with two replicas on loopback. All sync each write to disk before they go on."""
+"""Runs a Redis server with two replicas on loopback. All three sync each write to disk before they continue."""
 
 import socket
 import subprocess

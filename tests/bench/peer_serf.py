@@ -1,5 +1,5 @@
-"""Runs serf agents on loopback with their default configuration. Each reports what it knows of the others on
-its standard output."""
+"""Runs serf agents on loopback with their default configuration. Each agent reports membership changes on its
+standard output."""
 
 import re
 import signal

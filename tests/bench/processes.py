@@ -1,4 +1,4 @@
-"""The cost of processes, from the kernel's counters."""
+"""Reads the resource usage of processes from the kernel's counters."""
 
 import os
 import time

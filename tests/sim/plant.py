@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""plant.py TABLE SOURCE OUTPUT DEPFILE: a copy of the source with the bugs that planted.txt has for it. A
-row that does not fit is an error. For a source of a module, modules/NAME/tests/planted.txt replaces TABLE."""
+"""plant.py TABLE SOURCE OUTPUT DEPFILE: copies SOURCE to OUTPUT and inserts its bugs from planted.txt. A row that
+does not match the source is an error. For a source of a module, modules/NAME/tests/planted.txt replaces TABLE."""
 
 import pathlib
 import re

@@ -1,6 +1,6 @@
-"""A bare Debian as a directory: what debootstrap calls minbase, with systemd. It is of the release
-that this machine has, as the packages of `./build.sh deb` are, and is kept in build/debian for the
-next run; $HIVEMIND_DEBIAN names another place, which several build directories can share."""
+"""Builds a minimal Debian (debootstrap's minbase, with systemd) in a directory. It has this machine's release, like
+the packages of `./build.sh deb`, and is cached in build/debian. $HIVEMIND_DEBIAN selects another directory, which
+several build directories can share."""
 
 import fcntl
 import os

@@ -1,7 +1,7 @@
-"""A whole cluster on loopback, from conf.examples/demo: three control nodes, two DNS servers, an nginx
-with the module, hosts with real HTTP servers. Without --once it runs until Ctrl-C and says what to
-try; with --once it plays the accidents itself, prints how long everything took, and fails when a
-step does. Nothing waits for a time to pass: what must become true is asked for, with a deadline."""
+"""Runs a complete cluster on loopback, from conf.examples/demo: three control nodes, two DNS servers, nginx with the
+module, and hosts with real HTTP servers. Without --once, prints commands to try and runs until Ctrl-C. With --once,
+injects the failures itself, prints the duration of each step, and fails if a step fails. Every wait polls for a
+condition, with a deadline."""
 
 import argparse
 import http.client

@@ -1,5 +1,5 @@
-"""Puts into a machine (machine.py) what `./build.sh install` would, for the prefix that the build has
-at the moment, and Debian's packages that it needs."""
+"""Copies the files of `./build.sh install` into a test machine (machine.py), under the build's current prefix,
+together with the Debian packages that they need."""
 
 import re
 

@@ -1,7 +1,7 @@
 """Machines for tests that need a service manager: packages, `hivemind init`, a reboot. A machine is a
 small Debian with systemd as process 1, in namespaces of its own. A bridge connects the machines.
 
-    machine.enter()                       # the test goes on in namespaces of its own, or is skipped
+    machine.enter()                       # the test continues in namespaces of its own, or is skipped
     with machine.Machine("one", "10.9.0.1") as one, machine.Machine("two", "10.9.0.2") as two:
         one.put("build/deb/hivemind_0.7.0_amd64.deb", "/root/hivemind.deb")
         one.run("apt-get install -y /root/hivemind.deb")      # works offline: see AT_HAND in debian.py

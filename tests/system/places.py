@@ -1,6 +1,5 @@
-"""Runs nodes that are to be disconnected, or to fill their disks: each in a network namespace of its own with a
-small file system, connected by a bridge. All of it is inside namespaces of this process, and disappears with
-it."""
+"""Runs nodes for partition and full-disk tests. Each node has its own network namespace and a small file system, and
+a bridge connects them. Everything is inside this process's namespaces, and disappears when the process exits."""
 
 import contextlib
 import json

@@ -1,10 +1,10 @@
-"""What this machine allows its tests, and which programs it has. A test says first what it needs:
+"""Detects the privileges and programs that are available to tests. A test first declares its requirements:
 
     needs("mounts", "prometheus")
 
-Where something is missing the test is skipped, and the end of a run counts and names it. Tests do not find out by themselves what is
-allowed. cluster.main() runs a test with the rights of root in a container, until it has named one that is not among them: a test
-that forgets to do so fails on every machine."""
+If a requirement is missing, the test is skipped and listed at the end of the run. Tests do not probe for privileges
+themselves. cluster.main() limits a test to the privileges of root in a container until the test declares more, so a
+missing declaration fails on every machine."""
 
 import functools
 import inspect

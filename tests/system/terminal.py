@@ -1,4 +1,4 @@
-"""A terminal as a picture for the README: commands, and what they really said, as SVG."""
+"""Renders commands and their actual output as an SVG terminal picture for the README."""
 
 import re
 import textwrap

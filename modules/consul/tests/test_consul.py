@@ -1,4 +1,4 @@
-"""Consul's API and DNS names, with programs that were written for Consul."""
+"""Tests the Consul-compatible API and DNS names with programs that were written for Consul."""
 
 import base64
 import concurrent.futures

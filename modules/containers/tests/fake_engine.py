@@ -1,5 +1,5 @@
-"""A container engine that plays: as much of Docker's API as `hivemind read-containers` asks for. A container is a process that
-sleeps, and a listener in the network of the test."""
+"""A fake container engine with the part of Docker's API that `hivemind read-containers` uses. A container is a
+sleeping process and a listening socket in the test's network."""
 
 import contextlib
 import http.server

@@ -1,5 +1,5 @@
-"""Containers of Debian's Docker and Podman announce themselves, and no request fails when they are restarted in turn. Neither engine
-is installed: they run in namespaces of the test."""
+"""Containers in Debian's Docker and Podman are announced automatically, and no request fails during a rolling
+restart. Neither engine is installed: both run in the test's namespaces."""
 
 import concurrent.futures
 import contextlib

@@ -1,4 +1,4 @@
-"""Services that labels of containers announce, with an engine that plays."""
+"""Tests services that are announced by container labels, with a fake container engine."""
 
 import contextlib
 import os

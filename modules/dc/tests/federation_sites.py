@@ -1,4 +1,4 @@
-"""The demo of a federation: three data centres in network namespaces, each with a web service and the same name."""
+"""The federation demo: three data centers in network namespaces, each with a web service under the same name."""
 
 import os
 import signal

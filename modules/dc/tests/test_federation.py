@@ -1,4 +1,4 @@
-"""A federation of three data centres, each a cluster with a key of its own: they change its list, and die."""
+"""Tests membership changes and failures in a federation of three data centers, each a cluster with its own key."""
 
 import concurrent.futures
 import contextlib

@@ -1,4 +1,4 @@
-"""HTTPS in two data centres, whose nginx answer an authority for one another."""
+"""Tests HTTPS in two data centers, whose nginx instances respond to each other's ACME challenges."""
 
 import contextlib
 import pathlib

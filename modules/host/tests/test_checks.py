@@ -1,4 +1,4 @@
-"""Health checks of services: over HTTPS, by a command, over restarts, and with drains."""
+"""Tests health checks of services: HTTPS checks, command checks, restarts and drains."""
 
 import contextlib
 import http.server

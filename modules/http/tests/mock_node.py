@@ -1,4 +1,4 @@
-"""A simulated node with role http, for tests of the page: it answers with what a test sets."""
+"""A mock node with role http, for tests of the web UI. It returns the responses that a test configures."""
 
 import http.server
 import json

@@ -1,4 +1,4 @@
-"""Event streams of the HTTP API: clients get every event once, also after they connect again to another
+"""Event streams of the HTTP API: clients receive every event exactly once, even after reconnecting to another
 node."""
 
 import http.client

@@ -1,5 +1,5 @@
-"""Slow, numerous and invalid clients of the HTTP API, and a node that cannot answer: other clients still get
-answers, and the node is not affected."""
+"""Tests the HTTP API with slow, numerous and invalid clients, and with a node that cannot respond. Other clients must
+still get responses, and the node must be unaffected."""
 
 import contextlib
 import json

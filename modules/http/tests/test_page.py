@@ -1,4 +1,4 @@
-"""The page of role http in Debian's Chromium, against a node that is played (mock_node.py).
+"""Tests the web UI of role http in Debian's Chromium, against a mock node (mock_node.py).
 
     test_page.py [TEST..]        the tests; test_accessibility fetches axe-core (MPL 2.0) from npm
     test_page.py picture FILE    the picture of the README

@@ -1,5 +1,5 @@
-"""Unique names with real processes: each has one owner on all nodes, also after the loss of a leader; and the
-errors without a quorum."""
+"""Tests unique names with real processes: all nodes agree on each name's owner, even after the loss of a leader. Also
+tests the errors without a quorum."""
 
 import concurrent.futures
 import contextlib

@@ -1,4 +1,5 @@
-"""The example application, docs/examples/blog, at three sites, each with a node. As a program it is the demo."""
+"""Runs the example application docs/examples/blog at three locations, each with a node. Run this file to start the
+demo."""
 
 import contextlib
 import http.client

@@ -1,5 +1,5 @@
-"""Role vip: addresses that move to a healthy host. Each node is in a network namespace of its own, and an
-observer asks by ARP all the time who has the address: every machine that has it answers."""
+"""Tests role vip: virtual IP addresses fail over to a healthy host. Each node has its own network namespace. An
+observer continuously sends ARP requests, to which every machine that holds the address responds."""
 
 import concurrent.futures
 import contextlib

@@ -1,6 +1,6 @@
-"""`hivemind doctor` on machines in network namespaces: a healthy machine has no findings. For each injected
-fault it names the expected check; the proposed fix is run as printed, and the finding disappears. Programs that
-would change this machine, or connect to another one, are replaced by stand-ins."""
+"""Tests `hivemind doctor` on machines in network namespaces. A healthy machine has no findings. Each injected fault
+must be reported by the expected check, and running the printed fix must clear the finding. Programs that would modify
+this machine or connect to another machine are replaced by fakes."""
 
 import contextlib
 import fcntl

@@ -1,5 +1,5 @@
-"""Users without root rights: nodes and commands with the files that such a user may write, and the errors for
-all others."""
+"""Tests nodes and commands without root privileges: they work with files that the user may write, and report errors
+for all other files."""
 
 import contextlib
 import os

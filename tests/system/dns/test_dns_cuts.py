@@ -1,5 +1,6 @@
-"""Zones below others: an unsigned and a signed parent, whose children are here, on another server of the cluster, a copy of
-another team's zone, or on its server alone. Whoever asks, transfers or exports the parent gets the way to each child."""
+"""Tests zone cuts below an unsigned and a signed parent. A child zone is on the same server, on another server of the
+cluster, a secondary of another team's zone, or only on that team's server. Queries, transfers and exports of the
+parent must include the delegation to each child."""
 
 import contextlib
 import pathlib

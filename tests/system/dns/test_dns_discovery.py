@@ -1,5 +1,6 @@
-"""HAProxy, Caddy and Prometheus find the instances of a service by its SRV records, configured as in
-docs/how-to/srv-discovery.md, while instances are added and removed: 300 of them, Caddy a few that answer."""
+"""HAProxy, Caddy and Prometheus discover the instances of a service by SRV records, configured as in
+docs/how-to/srv-discovery.md, while instances are added and removed. The tests use 300 instances, or a few real
+backends for Caddy."""
 
 import contextlib
 import http.server

@@ -1,4 +1,4 @@
-"""The filters of the DNS server, with real packets; including a filter from outside the tree."""
+"""Tests the filters of the DNS server with real packets, including a third-party filter."""
 
 import contextlib
 import re

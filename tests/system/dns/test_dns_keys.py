@@ -1,4 +1,5 @@
-"""TSIG keys: from the command line to every DNS server and to `dig`, and hidden from everybody else."""
+"""TSIG keys that are created on the command line reach every DNS server, work with `dig`, and are not disclosed to
+anyone else."""
 
 import base64
 import json

@@ -1,5 +1,5 @@
-"""Large signed zones: while a node reads, composes, signs or receives one it hears other nodes, which would take it for
-dead."""
+"""While a node reads, builds, signs or receives a large signed zone, it must still respond to other nodes, which
+would otherwise mark it as failed."""
 
 import signal
 

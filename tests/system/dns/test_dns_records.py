@@ -1,5 +1,5 @@
-"""Added records: from the command line to the answers of every DNS server, compared with NSD and Knot, which
-serve the same records from a zone file."""
+"""Static records that are added on the command line are served by every DNS server. The responses are compared with
+NSD and Knot, which serve the same records from a zone file."""
 
 import pathlib
 import re

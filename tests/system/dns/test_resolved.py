@@ -1,9 +1,8 @@
-"""systemd-resolved forwards a zone, configured exactly as in docs/how-to/forward-a-zone.md: with its
-address, its zone and port 53, in a network namespace of its own. test_resolved.py [UNPACKED], where
-UNPACKED is what `./build.sh test` made of Debian's packages; they are not installed, as that would
-replace /etc/resolv.conf. The daemon runs in a root directory of its own, which needs no mounts, so
-this works in a chroot as well. Skipped where there is no daemon, without root, and where the kernel
-gives no namespace or no pair of interfaces."""
+"""systemd-resolved forwards a zone in a separate network namespace, with exactly the address, zone and port 53 of
+docs/how-to/forward-a-zone.md. Usage: test_resolved.py [UNPACKED], where UNPACKED has the Debian packages that
+`./build.sh test` unpacked. Installing them would replace /etc/resolv.conf. The daemon runs in a separate root
+directory without mounts, so the test also works in a chroot. It is skipped without the daemon, root privileges,
+network namespaces or veth pairs."""
 
 import contextlib
 import os

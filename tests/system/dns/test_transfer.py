@@ -1,5 +1,5 @@
-"""Secondary servers from Debian's packages, configured as in docs/how-to/zone-transfers.md: NSD, Knot, BIND and PowerDNS
-transfer a zone from three nodes by its differences, and have the same records after every change."""
+"""Debian's NSD, Knot, BIND and PowerDNS run as secondaries, configured as in docs/how-to/zone-transfers.md. They
+transfer a zone incrementally from three nodes, and must have the same records after every change."""
 
 import contextlib
 import json

@@ -1,5 +1,5 @@
-"""`hivemind doctor` on a Debian with systemd that `hivemind init` has set up: faults of its unit, its resolver
-and its users, each of which the printed fix repairs."""
+"""Tests `hivemind doctor` on a Debian with systemd that `hivemind init` has set up. The printed fixes must repair
+faults in the unit, the resolver and the users."""
 
 import contextlib
 import json

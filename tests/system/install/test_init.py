@@ -1,8 +1,8 @@
-"""`hivemind init` on a bare Debian with systemd: until DNS and nginx answer; repeated, interrupted, after a
-reboot, and beside other DNS servers.
+"""Tests that `hivemind init` brings up DNS and nginx on a minimal Debian with systemd, including when it is repeated
+or interrupted, after a reboot, and alongside other DNS servers.
 
     test_init.py [TEST..]    the tests
-    test_init.py picture     makes the README's picture of a terminal anew, docs/first-minute.svg
+    test_init.py picture     regenerates the README's terminal picture, docs/first-minute.svg
 """
 
 import contextlib

@@ -1,5 +1,5 @@
-"""Hivemind's units on a Debian with systemd: what waits for them at boot, what they let a node write, and check
-commands, which run outside of the node's sandbox."""
+"""Tests Hivemind's systemd units on Debian: the boot order, the paths that a node may write, and check commands,
+which run outside the node's sandbox."""
 
 import contextlib
 import pathlib

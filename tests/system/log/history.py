@@ -1,13 +1,12 @@
-"""Is a history linearizable? Of appends and reads of one log, and of claims to names.
+"""Checks whether a history is linearizable. Supports appends and reads of one log, and claims to names.
 
-For a list to which is only appended the answer is exact and quick: every operation has a place (an
-append its index, a read the length that it saw), and an operation that ended before another began
-must stand before it. For a name, which comes and goes, an order is searched for (Wing and Gong,
-"Testing and Verifying Concurrent Objects", 1993; each name by itself, states seen once).
+For an append-only list the check is exact and fast: every operation has a position (the index of an append, or the
+length that a read saw), and an operation that ended before another began must precede it. For names, which can be
+released, the checker searches for a valid order (Wing and Gong, "Testing and Verifying Concurrent Objects", 1993),
+separately for each name and visiting each state once.
 
-A history is a list of operations. Times are of one clock; `end` is None where no answer came, or
-none that says what became of it: such an operation may have happened or not, at any time after its
-start."""
+A history is a list of operations, with times from one clock. `end` is None if the outcome is unknown. Such an
+operation may have taken effect at any time after its start, or never."""
 
 import dataclasses
 import typing

@@ -1,5 +1,4 @@
-"""Named logs with real processes: appending and reading on any node, also after the loss of a leader, and all
-refusals."""
+"""Tests named logs with real processes: appends and reads on any node, the loss of a leader, and all error cases."""
 
 import json
 import subprocess

@@ -1,5 +1,5 @@
-"""Clients that write and read one log and register names, on a cluster with faults, with the command line;
-their operations are a history for history.py."""
+"""Clients that use the command line to write and read one log and to register names during faults. Their operations
+form a history for history.py."""
 
 import json
 import random

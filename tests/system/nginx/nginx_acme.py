@@ -1,5 +1,5 @@
-"""Certificates that the cluster orders by itself (`hivemind https on`), for the cluster of nginx_cluster.py: by
-Debian's uacme from pebble, Let's Encrypt's authority for tests."""
+"""Tests automatic certificates (`hivemind https on`) in the cluster of nginx_cluster.py. Debian's uacme obtains them
+from pebble, Let's Encrypt's test CA."""
 
 import concurrent.futures
 import contextlib

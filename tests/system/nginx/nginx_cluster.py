@@ -1,5 +1,6 @@
-"""nginx as a member of a cluster: nginx_cluster.py MODULE.so ONE_NODE HIVEMIND [orders], the module that is
-shipped, the small cluster of one_node.c, and the command that asks. With `orders` only certificates are ordered."""
+"""Tests nginx as a cluster member. Usage: nginx_cluster.py MODULE.so ONE_NODE HIVEMIND [orders]. The arguments are
+the shipped module, the program built from one_node.c, and the CLI. With `orders`, only certificate issuance is
+tested."""
 
 import concurrent.futures
 import contextlib

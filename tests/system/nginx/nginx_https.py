@@ -1,4 +1,4 @@
-"""Certificates of sites on two nginx (`hivemind https`), for the cluster of nginx_cluster.py."""
+"""Tests site certificates (`hivemind https`) on two nginx instances, in the cluster of nginx_cluster.py."""
 
 import atexit
 import json

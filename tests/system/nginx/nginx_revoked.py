@@ -1,6 +1,6 @@
-"""What follows when a machine with nginx is revoked: a new secret, a new account, and new certificates.
+"""Revoking an nginx machine must rotate the secret, the ACME account and the certificates.
 
-    nginx_revoked.py ngx_hivemind.so"""
+Usage: nginx_revoked.py ngx_hivemind.so"""
 
 import contextlib
 import os

@@ -1,6 +1,6 @@
-"""nginx and machines that fall silent: nginx_silent.py MODULE.so STREAM.so, the modules as in
-nginx_stream.py. Each machine is a network namespace with a web server. Exit 77, skipped, where the kernel permits
-none."""
+"""Tests nginx with backend machines that stop responding. Usage: nginx_silent.py MODULE.so STREAM.so, with the
+modules as in nginx_stream.py. Each machine is a network namespace with a web server. Exits with 77 (skipped) if the
+kernel does not permit namespaces."""
 
 import contextlib
 import http.client

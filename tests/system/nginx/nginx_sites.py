@@ -1,5 +1,5 @@
-"""What strangers may do to the sites behind nginx: nginx_sites.py MODULE.so, the module with the line
-feeder, as in nginx.py."""
+"""Tests what untrusted clients can do to the sites behind nginx. Usage: nginx_sites.py MODULE.so, the module with the
+line feeder, as in nginx.py."""
 
 import os
 import shutil

@@ -1,4 +1,4 @@
-"""`sticky=NAME` keeps visitors at their instances: nginx_sticky.py MODULE.so, the module with the line feeder, as in
+"""Tests sticky sessions (`sticky=NAME`). Usage: nginx_sticky.py MODULE.so, the module with the line feeder, as in
 nginx.py."""
 
 import contextlib

@@ -1,5 +1,5 @@
-"""Upstreams of `stream`, and close=failing there and in `http`: nginx_stream.py MODULE.so STREAM.so, the module with the
-line feeder, as in nginx.py, and the one for stream."""
+"""Tests `stream` upstreams, and close=failing in both `stream` and `http`. Usage: nginx_stream.py MODULE.so
+STREAM.so, the module with the line feeder, as in nginx.py, and the stream module."""
 
 import contextlib
 import os

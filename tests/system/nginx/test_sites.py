@@ -1,4 +1,4 @@
-"""The rules of sites in a cluster with two nginx, in a network of the test's own."""
+"""Tests site rules in a cluster with two nginx instances, in a private network."""
 
 import contextlib
 import http.client

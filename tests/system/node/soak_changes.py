@@ -1,4 +1,4 @@
-"""Changes that people make by commands during the accidents of test_soak.py, and what must be there afterwards."""
+"""The changes that operators make during the faults of test_soak.py, and their expected results."""
 
 import datetime
 import json

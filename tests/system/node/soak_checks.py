@@ -1,4 +1,4 @@
-"""What must hold when all is calm in test_soak.py. A check returns what is wrong, as a list of sentences."""
+"""The invariants of test_soak.py after the faults have healed. Each check returns a list of violations."""
 
 import collections
 import concurrent.futures

@@ -1,4 +1,4 @@
-"""Nodes on loopback: joining, changes, a killed leader, restarts, and everything that is refused."""
+"""Tests nodes on loopback: joins, changes, a killed leader, restarts and rejected operations."""
 
 import json
 import pathlib

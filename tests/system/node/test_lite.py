@@ -1,5 +1,5 @@
-"""hivemind-lite with real nodes: all DNS servers answer for its services at once; it is removed when it
-withdraws or stops sending; and it stays in service when its keeper fails."""
+"""Tests hivemind-lite with real nodes. All DNS servers resolve its services immediately. It is removed when it
+withdraws or stops sending keepalives, and stays in service when its keeper fails."""
 
 import re
 import signal

@@ -1,5 +1,5 @@
-"""A partition of the network: the side with most control nodes decides, the other side changes nothing but
-still serves, and afterwards they become one cluster again. Each node is in a network namespace of its own."""
+"""Tests a network partition. The side with a majority of the control nodes commits changes, the other side only
+serves its existing data, and both merge afterwards. Each node has its own network namespace."""
 
 import contextlib
 import itertools

@@ -1,7 +1,7 @@
-"""A cluster of real processes lives through accidents that overlap, for minutes: test_soak.py [SEED [SECONDS]].
-After each storm of them everything is mended, and then all nodes must tell the same, nothing that was answered may
-be lost, no log may have an error that names a bug, and no process may have grown. A seed has the same accidents at the
-same times again. $HIVEMIND_SOAK_LOGS is a directory for the logs of the nodes and of the commands."""
+"""Runs a cluster of real processes through overlapping faults for minutes. Usage: test_soak.py [SEED [SECONDS]].
+After each burst, all faults are healed. Then all nodes must agree, no acknowledged change may be lost, no log may
+report a bug, and no process may have grown. A seed reproduces the same faults at the same times. $HIVEMIND_SOAK_LOGS
+is a directory for the logs of the nodes and commands."""
 
 import contextlib
 import os

@@ -1,5 +1,5 @@
-"""Changes the key or the value of a record at random, so that most of it is still read. A message of
-core/wire/messages.def gets one field at or beyond a limit; a text gets another word."""
+"""Randomly mutates the key or the value of a record, so that most of it still parses. A message of
+core/wire/messages.def gets one field at or beyond a limit. In a text, one word is changed."""
 
 import contextlib
 import re

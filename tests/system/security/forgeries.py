@@ -1,6 +1,7 @@
-"""Fuzzes the records of all roles in a cluster of real nodes: whoever has a role can write any bytes there. Each round forges
-some records of a cluster that uses all features, runs commands and requests, and writes the true records again. No node and
-no command may end by a signal, and the nodes come to rest in each round. Nodes run at the same time, so a seed does not repeat a run exactly.
+"""Fuzzes the records of all roles in a cluster of real nodes, because a node can write arbitrary bytes to the records
+of its roles. Each round forges some records in a cluster that uses all features, runs commands and requests, and
+restores the records. No node or command may be killed by a signal, and the nodes must become idle in each round.
+Nodes run concurrently, so a seed does not reproduce a run exactly.
 
     forgeries.py ngx_hivemind.so [SEED [ROUNDS [SCOPE..]]]
 

@@ -1,4 +1,4 @@
-"""Admission as operators meet it: token files, `allow` and `revoke`."""
+"""Tests admission from the operator's perspective: token files, `allow` and `revoke`."""
 
 import shutil
 import subprocess

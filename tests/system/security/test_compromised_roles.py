@@ -1,4 +1,5 @@
-"""Intruders with role dc, dns, vip, nginx, http or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/security/index.md says."""
+"""An attacker (puppet.c) with role dc, dns, vip, nginx, http or autoscaler, or with only the federation key, can do
+no more than docs/security/index.md states."""
 
 import contextlib
 import itertools

@@ -1,4 +1,4 @@
-"""Control nodes come back from images of different ages (docs/explanation/failure-scenarios.md)."""
+"""Control nodes restart from disk snapshots of different ages (docs/explanation/failure-scenarios.md)."""
 
 import shutil
 import signal

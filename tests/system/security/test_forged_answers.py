@@ -1,4 +1,5 @@
-"""Answers of a machine that was broken into (liar.c), and its floods of questions: role http and root's commands stay right and small."""
+"""A compromised node (liar.c) sends forged responses and floods of requests. Role http and commands run by root must
+stay correct, with bounded resource usage."""
 
 import concurrent.futures
 import contextlib

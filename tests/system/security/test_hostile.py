@@ -1,6 +1,6 @@
-"""Hostile input to a running node from a stranger: garbage, modified and repeated frames of the cluster, and
-incomplete messages, on the node's port, its control socket and its DNS port. It must keep running and answering
-with little memory, and count what it drops. The input is random, from a seed."""
+"""An unauthenticated attacker sends garbage, modified and replayed frames, and incomplete messages to a node's
+cluster port, control socket and DNS port. The node must keep responding with bounded memory, and count the input that
+it drops. The input is generated from a seed."""
 
 import contextlib
 import pathlib

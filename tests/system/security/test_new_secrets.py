@@ -1,4 +1,5 @@
-"""What follows when a DNS server is revoked: a new secret, and new keys for signed zones. nginx_revoked.py has the same for nginx."""
+"""Revoking a DNS server must rotate the secret and the keys of signed zones. nginx_revoked.py tests the same for
+nginx."""
 
 import pathlib
 import re

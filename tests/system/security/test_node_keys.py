@@ -1,4 +1,4 @@
-"""A key for each node, as operators meet it: lost keys, revoked voters, restores and control certificates."""
+"""Tests node keys from the operator's perspective: lost keys, revoked voters, restores and control certificates."""
 
 import concurrent.futures
 import contextlib

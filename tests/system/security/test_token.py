@@ -1,5 +1,5 @@
-"""Machines without the cluster key that join with a token: which member they ask, lost and recorded messages,
-and their errors. Each is in a network namespace of its own."""
+"""Tests machines that join with a token instead of the cluster key: the member that they contact, lost and replayed
+messages, and errors. Each machine has its own network namespace."""
 
 import contextlib
 import json

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Prints messages that Python's hmac has signed, for test_dns_tsig.c: algorithm, bytes of the MAC, message."""
+"""Prints test vectors for test_dns_tsig.c, signed with Python's hmac: algorithm, MAC size in bytes, message."""
 import hmac
 import struct
 
