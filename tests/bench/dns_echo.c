@@ -1,5 +1,5 @@
-/* dns_echo PORT: sends datagrams back, in batches like dns_processor/server/udp.c. This is the cost
- * of a DNS server without any look-up. Runs until a signal ends it. */
+/* dns_echo PORT: echoes datagrams in batches, like dns_processor/server/udp.c, to measure the cost
+ * of a DNS server without lookups. Runs until it receives a signal. */
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#define BATCH 32 /* that of udp.c */
+#define BATCH 32 /* same as in udp.c */
 #define SIZE  4096
 
 int main(int argc, char **argv)
@@ -40,7 +40,7 @@ int main(int argc, char **argv)
             continue;
         }
         for (int i = 0; i < came; i++) {
-            packets[i][2] |= 0x80; /* it is an answer */
+            packets[i][2] |= 0x80; /* set the QR bit */
             parts[i].iov_len = messages[i].msg_len;
         }
         (void)sendmmsg(fd, messages, (unsigned)came, 0);

@@ -1,11 +1,15 @@
-/* dns_hotpath [NAMES [FILTERS|signed|secondary [missing]]]: measures the CPU time of an answer in
- * nanoseconds, within one process and without sockets. There are NAMES services (100,000) with two
- * addresses each, which are asked in random order. FILTERS: with these filters, such as '[{acl:
- * {allow: [10.0.0.0/8]}}, {cookies: {}}]', and a cookie in each query. `signed`: with signatures.
- * `secondary`: for a transferred zone. `missing`: for names that do not exist.
+/* dns_hotpath [NAMES [FILTERS|signed|secondary [missing]]]: measures the CPU time per response
+ * in nanoseconds, in one process and without sockets. Queries NAMES services (default 100,000)
+ * with two addresses each, in random order.
  *
- * With ANSWERS=10000 in the environment it makes 5 times 10,000 answers, few enough to count their
- * instructions by valgrind --tool=callgrind --toggle-collect=hm_dns_answer. */
+ *  FILTERS    uses these filters and a cookie in each query, for example
+ *             '[{acl: {allow: [10.0.0.0/8]}}, {cookies: {}}]'
+ *  signed     uses a signed zone
+ *  secondary  uses a secondary zone
+ *  missing    queries names that do not exist
+ *
+ * With ANSWERS=10000 in the environment, runs 5 rounds of 10,000 queries, few enough to count
+ * instructions with valgrind --tool=callgrind --toggle-collect=hm_dns_answer. */
 #include "tests/bench/dns_services.h"
 
 #include "core/base/assert.h"
@@ -17,9 +21,9 @@
 #include <time.h>
 
 #define ROUNDS  5
-#define QUERIED 65536u /* different questions, a power of two */
+#define QUERIED 65536u /* number of distinct queries, a power of two */
 
-/* CPU time of this thread, which others on the machine do not lengthen much. */
+/* Returns the CPU time of this thread, which other processes barely affect. */
 static double seconds(void)
 {
     struct timespec now;
@@ -27,7 +31,8 @@ static double seconds(void)
     return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
 }
 
-/* EDNS with a cookie behind each question; filter `cookies` makes it, if it is there. */
+/* Adds an EDNS cookie to each query. The filter `cookies` supplies the server cookie, if it is
+ * configured. */
 static void add_cookies(struct hm_dns_answerer *answerer, struct question *questions,
                         const struct hm_dns_client *client)
 {

@@ -1,7 +1,7 @@
 /* dns_load udp|tcp PORT NAMES SECONDS [cookies | ZONE]: sends queries for the services of
- * dns_services.h to a DNS server on 127.0.0.1. There are always many open queries, and the process
- * never sleeps, so that the server never pays for waking it. Prints the number of answers, and of
- * answers without a record. */
+ * dns_services.h to a DNS server on 127.0.0.1. Keeps many queries in flight and never sleeps, so
+ * the server spends no time waking this process. Prints the number of responses, and the number of
+ * responses without records. */
 #include "tests/bench/dns_services.h"
 
 #include "core/base/assert.h"
@@ -17,11 +17,11 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#define QUERIED     65536u /* different questions, a power of two */
-#define UNDER_WAY   192u   /* datagrams */
+#define QUERIED     65536u /* number of distinct queries, a power of two */
+#define UNDER_WAY   192u   /* UDP queries in flight */
 #define BATCH       64u
-#define CONNECTIONS 32  /* each with one question under way */
-#define LOST_S      0.1 /* without any answer: what was under way is lost */
+#define CONNECTIONS 32  /* each with one query in flight */
+#define LOST_S      0.1 /* after this time without a response, queries count as lost */
 
 struct load {
     struct question *questions;
@@ -64,7 +64,7 @@ static void count(struct load *load, const uint8_t *answer)
     load->empty += (answer[3] & 15) != 0 || hm_dns_get16(answer + 6) == 0;
 }
 
-/* The server gives the first question a cookie, with which all others come. */
+/* Obtains a server cookie with the first query, and adds it to all queries. */
 static void take_cookie(struct load *load, int fd)
 {
     uint8_t cookie[COOKIE_SIZE] = "c";
@@ -139,7 +139,8 @@ static void load_tcp(struct load *load, uint16_t port)
             if (size < 0 && errno == EAGAIN) {
                 continue;
             }
-            if (size < 2 || size != 2 + hm_dns_get16(answer)) { /* short answers come as a whole */
+            /* Short responses arrive in one read. */
+            if (size < 2 || size != 2 + hm_dns_get16(answer)) {
                 (void)fprintf(stderr, "dns_load: the server ended a connection\n");
                 exit(1);
             }

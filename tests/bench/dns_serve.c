@@ -1,6 +1,6 @@
-/* dns_serve PORT NAMES [FILTERS [CHANGES]]: runs the DNS server of a node alone, with one thread
- * for UDP and one for TCP, and the zone of dns_services.h. CHANGES names are written again every
- * second. Ends when its standard input is closed. */
+/* dns_serve PORT NAMES [FILTERS [CHANGES]]: runs only the DNS server of a node, with one UDP
+ * thread, one TCP thread and the zone of dns_services.h. Rewrites CHANGES names every second. Exits
+ * when its standard input is closed. */
 #include "tests/bench/dns_services.h"
 
 #include "dns_processor/server/server.h"

@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Filters are written for a node, which has this. */
+/* Filters call this function, which a node normally provides. */
 void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const char *event,
                    const char *format, ...)
 {
@@ -63,7 +63,7 @@ struct hm_dns_map *services_map(size_t count)
     return map;
 }
 
-/* The same zone as an image. */
+/* Builds the same zone as a zone snapshot. */
 static struct hm_dns_image *services_image(size_t count)
 {
     struct hm_dns_name apex = parse_name(SERVICES_ZONE);

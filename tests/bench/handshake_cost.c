@@ -1,5 +1,5 @@
-/* Prints the microseconds that the signatures of one stream take at the accepting and at the
- * connecting end, and the bytes that they add. */
+/* Prints the cost of a signed stream handshake: the microseconds at the accepting and at the
+ * connecting end, and the additional bytes. */
 #include "core/base/assert.h"
 #include "core/wire/signed_stream.h"
 

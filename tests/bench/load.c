@@ -22,9 +22,9 @@
 
 #define READ_BYTES    (256u << 10)
 #define EVENTS_MAX    64
-#define SILENCE_MS    10000u /* without --failover: then the peer is broken */
-#define EXTRA_WAIT_MS 20u    /* with it: then the next target is tried */
-#define PAUSE_MS      2      /* between two tries */
+#define SILENCE_MS    10000u /* response timeout without --failover */
+#define EXTRA_WAIT_MS 20u    /* response timeout with --failover */
+#define PAUSE_MS      2      /* between attempts */
 #define NS_PER_MS     1000000u
 #define VALUE_BYTES   200u
 #define CLIENTS_MAX   4096u
@@ -77,7 +77,8 @@ void load_done(struct load *load, uint32_t client, const char *why)
 
 /* ---- connections ---- */
 
-/* A target with a slash is a UNIX socket, another one IPV4:PORT. -1 with errno. */
+/* Connects to a UNIX socket if `target` contains a slash, otherwise to IPV4:PORT. Returns -1 and
+ * sets errno on failure. */
 static int connect_to(const struct load *load, const char *target)
 {
     union {
@@ -139,7 +140,7 @@ static void close_link(struct load_link *link)
     }
 }
 
-/* What was on its way over it is to be asked again. */
+/* Closes a failed link, and marks the requests in flight for a retry. */
 static void lose(struct load_link *link, const char *why)
 {
     struct load *load = link->load;
@@ -195,7 +196,7 @@ static void write_out(struct load_link *link)
 
 /* ---- the loop ---- */
 
-/* Every client of the link that is free asks next. */
+/* Sends the next request of every idle client of the link. */
 static void ask(struct load_link *link)
 {
     struct load *load = link->load;
@@ -206,7 +207,7 @@ static void ask(struct load_link *link)
     }
     for (uint32_t client = first; client < load->clients; client += load->connections) {
         if (load->asked_ns[client] == 0 || load->again[client]) {
-            /* A repeated request goes on being as old as it is. */
+            /* A retried request keeps its original start time. */
             load->asked_ns[client] = load->again[client] ? load->asked_ns[client] : now;
             load->again[client] = false;
             load->protocol->request(link, client);
@@ -239,8 +240,8 @@ static bool repeats(const struct load *load)
     return false;
 }
 
-/* One link, one client: what failed is tried at the next target after a short pause, as is what is
- * not answered in time. */
+/* Retries a failed or timed-out request at the next target after a short pause. Requires one link
+ * and one client. */
 static void fail_over(struct load *load, uint64_t *tried_ns, uint64_t answered_before)
 {
     struct load_link *link = &load->links[0];
@@ -307,13 +308,13 @@ static void run(struct load *load)
     for (uint32_t i = 0; i < load->connections; i++) {
         close_link(&load->links[i]);
     }
-    /* A silence that lasts to the end is a gap too. */
+    /* An outage that lasts until the end also counts as a gap. */
     if (load->last_ns != 0 && load->until_ns - load->last_ns > load->gap_ns) {
         load->gap_ns = load->until_ns - load->last_ns;
     }
 }
 
-/* ---- what came of it ---- */
+/* ---- results ---- */
 
 static int compare(const void *a, const void *b)
 {
@@ -328,7 +329,8 @@ static double us_at(const struct load *load, size_t percent)
     return (double)load->answers[rank > 0 ? rank - 1 : 0].took_ns / 1e3;
 }
 
-/* The machine stood still while these were on their way; the others stay in their order. */
+/* Drops the measurements that overlap a stall of the machine, and preserves the order of the
+ * rest. */
 static void drop_held_up(struct load *load)
 {
     size_t kept = 0;

@@ -10,11 +10,11 @@
 #include <string.h>
 
 #define WINDOW_BYTES (16 << 20)
-#define ANSWER_MAX   512u /* of an answer's start: enough to see what became of it */
-#define GRPC_HEAD    5u   /* a flag, and the length with the highest byte first */
+#define ANSWER_MAX   512u /* bytes stored per response; enough to read the result */
+#define GRPC_HEAD    5u   /* a flag byte and a big-endian length */
 #define KEY_MAX      128u
 
-/* Fields of the messages. */
+/* Protobuf field numbers. */
 enum {
     PUT_KEY = 1,
     PUT_VALUE = 2,
@@ -41,19 +41,19 @@ struct stream {
     size_t question_at;
     struct hm_buf answer;
     bool grpc_ok;
-    char message[128]; /* why not */
+    char message[128]; /* the gRPC error message */
 };
 
 struct verb {
     const char *name;
     const char *path;
     void (*encode)(const struct load *load, uint32_t client, struct hm_buf *out);
-    uint32_t field; /* of the answer: must be there and be 1; 0: none */
+    uint32_t field; /* response field that must have the value 1; 0: none */
 };
 
 struct etcd {
     const struct verb *verb;
-    struct stream *streams; /* one a client */
+    struct stream *streams; /* one per client */
     nghttp2_nv head[6];
 };
 
@@ -83,7 +83,7 @@ static void put_inner(struct hm_buf *out, uint32_t field, struct hm_buf *inner)
     hm_buf_fini(inner);
 }
 
-/* The value of a top-level number of the message; 0 when it is not there, as in proto3. */
+/* Returns the value of a top-level varint field, or 0 if the field is absent, as in proto3. */
 static uint64_t find_number(struct hm_bytes message, uint32_t wanted)
 {
     struct hm_reader in = hm_reader_of(message);
@@ -117,7 +117,7 @@ static void encode_put(const struct load *load, uint32_t client, struct hm_buf *
     put_sized(out, PUT_VALUE, load->value, load->value_bytes);
 }
 
-/* Puts the key if nobody has it, else tells who: one atomic step. */
+/* Encodes a transaction that creates the key if it does not exist, and otherwise reads it. */
 static void encode_create(const struct load *load, uint32_t client, struct hm_buf *out)
 {
     char key[KEY_MAX];
@@ -139,7 +139,7 @@ static void encode_create(const struct load *load, uint32_t client, struct hm_bu
     put_inner(out, TXN_FAILURE, &op);
 }
 
-/* Linearizable: that is the default. The key of a run of `put` with one client. */
+/* Encodes a linearizable read (the default) of the key that `put` writes with one client. */
 static void encode_get(const struct load *load, uint32_t client, struct hm_buf *out)
 {
     char key[KEY_MAX];
@@ -280,7 +280,7 @@ static void close_session(struct load_link *link)
     link->session = NULL;
 }
 
-/* ---- all of it ---- */
+/* ---- the protocol ---- */
 
 static nghttp2_nv header(const char *name, const char *value)
 {

@@ -1,5 +1,5 @@
-/* Generates load for a node of Hivemind, over its control socket. The call number of a request is
- * the number of its client, which assigns the answer. */
+/* Generates load for a Hivemind node over its control socket. The call number of a request is the
+ * client's number, which matches responses to clients. */
 #include "tests/bench/load.h"
 
 #include "core/base/memory.h"
@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LOG_NAME        "bench" /* made by the harness */
+#define LOG_NAME        "bench" /* created by the harness */
 #define NAMES           "role.names"
 #define OWNER_BYTES_MAX 255u
 #define STORE_WRITE     1u /* request number */
@@ -16,19 +16,19 @@
 struct verb {
     const char *name;
     void (*fill)(const struct load *load, uint32_t client, struct hm_message *request);
-    /* Looks at what follows the reason in an answer that says HM_OK; NULL: it is as wished. */
+    /* Checks the rest of an HM_OK response, after the reason. Returns an error text, or NULL. */
     const char *(*check)(const struct load *load, uint32_t client, enum hm_message_kind kind,
                          struct hm_reader *rest);
 };
 
 struct load_log {
     const struct verb *verb;
-    uint64_t *written;  /* by client: the entry that it wrote last; 0: none yet */
-    struct hm_buf body; /* of the request that is made */
+    uint64_t *written;  /* by client: index of its last entry; 0: none yet */
+    struct hm_buf body; /* body of the request being built */
 };
 
 struct link_state {
-    struct hm_buf in; /* the start of an answer */
+    struct hm_buf in; /* an incomplete response */
 };
 
 /* ---- requests ---- */
@@ -52,8 +52,8 @@ static const char *check_status(const struct load *load, uint32_t client, enum h
     return check_kind(kind, HM_MSG_status_reply);
 }
 
-/* Without a session of its own: the node that is asked has one, so that its own retries are the
- * same entry. */
+/* The request has no session. The receiving node uses its own session to deduplicate its
+ * retries. */
 static void fill_append(const struct load *load, uint32_t client, struct hm_message *request)
 {
     request->kind = HM_MSG_log_write;
@@ -69,7 +69,8 @@ static const char *check_append(const struct load *load, uint32_t client, enum h
     return check_kind(kind, HM_MSG_answer);
 }
 
-/* Linearizable: that is the default. Each client reads the entry that it wrote first. */
+/* Builds a linearizable read (the default). Each client first writes an entry, and then reads that
+ * entry. */
 static void fill_read(const struct load *load, uint32_t client, struct hm_message *request)
 {
     const struct load_log *log = load->context;
@@ -101,7 +102,8 @@ static const char *check_read(const struct load *load, uint32_t client, enum hm_
     return check_kind(kind, HM_MSG_log_page);
 }
 
-/* Each a name that nobody has, for an owner as long as the values of others are: the client. */
+/* Registers a new name with each request. The owner identifies the client, and has the size of a
+ * value. */
 static void fill_register(const struct load *load, uint32_t client, struct hm_message *request)
 {
     struct load_log *log = load->context;
@@ -146,7 +148,7 @@ static void encode_store_write(struct hm_bytes key, struct hm_bytes row, struct 
     hm_wire_put_bytes(out, hm_buf_view(&body));
 }
 
-/* A row of dataset `bench`, whose answer waits until two replicas have it on disk. */
+/* Writes a row to dataset `bench`. The response is sent once two replicas have the row on disk. */
 static void fill_set(const struct load *load, uint32_t client, struct hm_message *request)
 {
     struct load_log *log = load->context;
@@ -202,7 +204,7 @@ static void request(struct load_link *link, uint32_t client)
 
 /* ---- answers ---- */
 
-/* The call, and the status that follows it, start every answer. NULL: it went well. */
+/* Handles one response, which starts with the call number and the status. */
 static bool take_answer(struct load *load, struct hm_bytes frame)
 {
     char reason[512];
@@ -264,7 +266,7 @@ static void close_state(struct load_link *link)
     link->session = NULL;
 }
 
-/* ---- all of it ---- */
+/* ---- the protocol ---- */
 
 static bool choose(struct load *load)
 {

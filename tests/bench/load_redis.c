@@ -1,5 +1,6 @@
-/* Generates load for Redis: each client sets a key, and waits until a replica has it, in memory or
- * on its disk. As WAIT counts what a connection has written, each client needs its own one. */
+/* Generates load for Redis: each client sets a key, and waits until a replica has it in memory or
+ * on disk. WAIT applies to the writes of one connection, so each client needs a separate
+ * connection. */
 #include "tests/bench/load.h"
 
 #include <stdio.h>
@@ -26,8 +27,8 @@ static void request(struct load_link *link, uint32_t client)
                            : "\r\n*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$4\r\n1000\r\n");
 }
 
-/* The answer to both is "+OK" and a number, of replicas at its end; it comes in one piece or two.
- */
+/* The response to both verbs is "+OK" and then the number of replicas. It arrives in one or two
+ * reads. */
 static bool received(struct load_link *link, struct hm_bytes bytes)
 {
     uint32_t client = (uint32_t)(link - link->load->links);

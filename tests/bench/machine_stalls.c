@@ -7,13 +7,13 @@
 #include <time.h>
 
 #define LOOK_NS    500000u
-#define LATE_NS    2000000u /* interrupts and a kernel that is not preempted take less */
+#define LATE_NS    2000000u /* longer than any interrupt or kernel preemption delay */
 #define STILLS_MAX 65536u
 
 static struct {
     uint64_t from_ns;
     uint64_t to_ns;
-} stills[STILLS_MAX]; /* in their order */
+} stills[STILLS_MAX]; /* in chronological order */
 static size_t still_count;
 static atomic_bool ends;
 static pthread_t thread;
@@ -46,7 +46,7 @@ void still_watch(void)
     watches = pthread_create(&thread, NULL, watch, NULL) == 0;
     if (watches &&
         pthread_setschedparam(thread, SCHED_FIFO, &(struct sched_param){.sched_priority = 1})) {
-        still_end(); /* it would be late for other reasons as well */
+        still_end(); /* without real-time priority, other delays would look like stalls */
         still_count = 0;
     }
 }
@@ -64,7 +64,8 @@ uint64_t still_ns(uint64_t from_ns, uint64_t to_ns)
 {
     size_t low = 0;
     uint64_t sum = 0;
-    for (size_t high = still_count; low < high;) { /* the first that ends after `from_ns` */
+    /* Find the first stall that ends after `from_ns`. */
+    for (size_t high = still_count; low < high;) {
         size_t middle = (low + high) / 2;
         if (stills[middle].to_ns <= from_ns) {
             low = middle + 1;

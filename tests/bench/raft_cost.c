@@ -17,8 +17,8 @@ static struct node {
     struct hm_peer me;
     struct hm_raft *raft;
     struct hm_journal *journal;
-    struct hm_buf inbox; /* sender, size, message; again and again */
-    uint64_t applied;    /* requests */
+    struct hm_buf inbox; /* a sequence of (sender, size, message) */
+    uint64_t applied;    /* number of applied requests */
     uint64_t index;
 } nodes[NODES];
 
@@ -83,7 +83,7 @@ static void write_all(struct node *node)
     }
 }
 
-/* One round: what was sent arrives, what was written is durable. */
+/* Runs one round: delivers all sent messages, and makes all writes durable. */
 static void step(void)
 {
     now++;

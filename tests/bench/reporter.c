@@ -1,20 +1,20 @@
-/* Role `reporter`, for the bench `members`: prints at once what its node learns: `failed NAME`,
- * `event NAME`, and `whole` when there are as many members as expected. Uses the public module
- * interface only. */
+/* Role `reporter`, for the benchmark `members`. Immediately prints what its node learns: `failed
+ * NAME`, `event NAME`, and `whole` when the expected number of members is reached. Uses only the
+ * public module interface. */
 #include <hivemind/module.h>
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <unistd.h>
 
-/* What a node learns when it is let in, or when it has fallen behind, comes without events: so it
- * is looked at as well, while it is not whole; often while it is not in. A thousand that all look
- * now and then are a load. */
+/* Polling intervals. A node that joins or falls behind learns of members without events, so the
+ * role also polls until the member list is complete. It polls fast only before admission, because a
+ * thousand polling nodes would distort the measurement. */
 #define LOOK_MS     3000
 #define LOOK_OUT_MS 20
 
 struct reporter {
-    uint64_t members; /* as many make it whole */
+    uint64_t members; /* expected number of members */
     bool whole;
 };
 
@@ -26,7 +26,7 @@ static const struct hm_conf_key keys[] = {{.name = "members",
                                            .help = "so many make the cluster whole"}};
 static const struct hm_conf_schema schema = {keys, 1, "Says what the node learns."};
 
-/* In one write, so that it stays a line among those of the log. */
+/* Prints a line with a single write, so that it does not interleave with log lines. */
 __attribute__((format(printf, 1, 2))) static void tell(const char *format, ...)
 {
     char line[512];

@@ -1,6 +1,6 @@
-/* Fuzzes the client side of zone transfers. The input is the messages of an answer, each after its
- * size, as over TCP. Checks `hivemind dns import`, and a secondary zone, which is changed, stored,
- * read back and queried. */
+/* Fuzzes the client side of zone transfers. The input is a sequence of response messages with
+ * length prefixes, as over TCP. Covers `hivemind dns import`, and a secondary zone that is updated,
+ * stored, reloaded and queried. */
 #include "core/base/assert.h"
 #include "dns_processor/axfr/axfr_client.h"
 #include "dns_processor/axfr/received_zone.h"
@@ -24,7 +24,7 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
     hm_dns_content_add_record(context, record, errors);
 }
 
-/* Gives the messages to the reader, until it has enough of them. */
+/* Feeds messages to the reader until the transfer is complete. */
 static void read_messages(struct hm_dns_axfr *axfr, const uint8_t *data, size_t size,
                           struct hm_conf_errors *errors)
 {
@@ -32,7 +32,7 @@ static void read_messages(struct hm_dns_axfr *axfr, const uint8_t *data, size_t 
     (void)hm_dns_axfr_query(axfr, 1, question);
     while (size >= 2 && !axfr->done) {
         size_t next = hm_min(hm_dns_get16(data), size - 2);
-        uint8_t *message = malloc(next + 1); /* exact, so that reading beyond it is found */
+        uint8_t *message = malloc(next + 1); /* exact size, so that overreads are detected */
         memcpy(message, data + 2, next);
         message = realloc(message, next ? next : 1);
         bool good = hm_dns_axfr_read(axfr, message, next, 1, errors);
@@ -46,7 +46,7 @@ static void read_messages(struct hm_dns_axfr *axfr, const uint8_t *data, size_t 
     }
 }
 
-/* ---- as a secondary takes them ---- */
+/* ---- secondary zones ---- */
 
 struct taking {
     struct hm_dns_axfr axfr;
@@ -62,8 +62,7 @@ static void take_received(void *context, const struct hm_dns_file_record *record
                         taking->axfr.removes);
 }
 
-/* Every name of the image, and one beside it, is asked for by every type that it has, and by
- * others. */
+/* Queries every name of the zone snapshot, and a name below it, for several types. */
 static void ask_image(const struct hm_dns_image *image)
 {
     struct hm_nsec3_hashes hashes = {0};
@@ -119,7 +118,7 @@ static struct hm_dns_image *take_zone(enum hm_dns_axfr_kind kind, const struct h
     return image;
 }
 
-/* What is written to disk is read as the same zone. */
+/* Checks that the zone is unchanged after it is serialized and read back. */
 static void write_and_read(const struct hm_dns_image *image)
 {
     struct hm_buf bytes = {0};
@@ -134,7 +133,7 @@ static void write_and_read(const struct hm_dns_image *image)
     hm_buf_fini(&bytes);
 }
 
-/* A whole zone, then the messages again as changes of it. */
+/* Reads the messages as a full transfer, and then again as an incremental transfer. */
 static void take_twice(const uint8_t *data, size_t size)
 {
     size_t first = size ? hm_min(size, (size_t)data[size - 1] << 2) : 0;

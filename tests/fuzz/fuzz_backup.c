@@ -1,7 +1,9 @@
-/* Fuzzes the check and the restore of a backup file. The first byte of the input chooses: the rest
- * is a file, or (highest bit) messages (size in 2 bytes, message), from which a file with correct
- * frames and checksums is made, or (next bit) a change of a valid file: an offset (2 bytes) in the
- * cluster's state, and the bytes to put there. */
+/* Fuzzes the verification and the restore of a backup file. The first byte of the input selects
+ * the meaning of the rest:
+ *
+ *  bit 7      messages (2-byte size, message), which get valid frames and checksums
+ *  bit 6      a patch for a valid file: a 2-byte offset in the cluster's state, and the new bytes
+ *  otherwise  a raw file */
 #include "core/base/assert.h"
 #include "core/node/control/restore.h"
 #include "tests/unit/backup_feed.h"
@@ -26,7 +28,7 @@ static const struct hm_member first_member = {.id = {{1}},
                                               .addr = {.family = 4, .ip = {10, 0, 0, 1}, .port = 1},
                                               .feature = HM_FEATURE_LEVEL};
 
-/* Appends the snapshot of a cluster of one, whose last index is returned. */
+/* Appends the snapshot of a single-node cluster, and returns its last index. */
 static uint64_t put_state(struct hm_buf *out)
 {
     struct hm_state *state = hm_state_new();
@@ -79,7 +81,7 @@ static enum hm_status ignore(void *context, const struct hm_disk_op *ops, size_t
     return HM_OK;
 }
 
-/* What the check takes, a restore takes. */
+/* A backup that passes verification must be restorable. */
 static void restore(struct hm_backup_check *check)
 {
     struct hm_buf error = {0};

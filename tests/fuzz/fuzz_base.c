@@ -1,5 +1,5 @@
-/* Fuzzes the parsers for integers, addresses and names: accepted values must be formatted back to
- * the same. */
+/* Fuzzes the parsers for integers, addresses and names. Accepted values must survive a round
+ * trip. */
 #include "core/base/assert.h"
 #include "core/base/bytes.h"
 #include "core/base/ids.h"

@@ -1,7 +1,7 @@
-/* Fuzzes commands of `hivemind` against a hostile node: what it answers over the control socket may
- * be anything. The command must end, with an exit code of the table. The first byte chooses the
- * command; then come answers: a kind of message (u8) and the seed of its content (u8), or 0 and raw
- * bytes (their number as u8). After the last one the node closes the connection. */
+/* Fuzzes `hivemind` commands against a hostile node that sends arbitrary responses over the control
+ * socket. The command must terminate with a documented exit code. The first byte selects the
+ * command. Responses follow: a message kind (u8) and a seed for its content (u8), or 0, a length
+ * (u8) and raw bytes. The node closes the connection after the last response. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
@@ -24,7 +24,7 @@ extern const struct hm_commands hm_names_commands __attribute__((weak));
 
 static const struct {
     const struct hm_command *command; /* NULL: the command of the optional module `names` */
-    const char *words[WORDS_MAX];     /* from the name on */
+    const char *words[WORDS_MAX];     /* the arguments, starting with the command name */
 } calls[] = {
     {&hm_command_status, {"status"}},
     {&hm_command_members, {"members", "--all"}},
@@ -90,7 +90,7 @@ static void put_answer(struct hm_reader *script, struct hm_buf *out)
     hm_buf_fini(&body);
 }
 
-/* Answers each question, until the command has ended. */
+/* Responds to each request until the command exits. */
 static void *play(void *context)
 {
     struct node *node = context;
@@ -130,7 +130,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         close(node.listener);
         return 0;
     }
-    if (fileno(stdout) == STDOUT_FILENO) { /* the fuzzer itself goes on with descriptor 2 */
+    if (fileno(stdout) == STDOUT_FILENO) { /* libFuzzer continues to use descriptor 2 */
         HM_ASSERT((stdout = fopen("/dev/null", "we")) && (stderr = fopen("/dev/null", "we")));
     }
     size_t chosen = data[0] % (sizeof calls / sizeof *calls);

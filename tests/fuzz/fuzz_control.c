@@ -1,11 +1,12 @@
-/* Fuzzes a whole node with one hostile peer, which has the cluster key. The node gets commands,
- * messages from that peer and from a stranger, and broken streams, and time passes. It must keep
- * running with limited memory, and still report its status. The input is a script: a kind of event
- * (u8), then its data. In messages, MARK and a number are replaced by the id with that number,
- * which a fuzzer could not guess.
+/* Fuzzes a complete node with one hostile peer that has the cluster key. The node receives
+ * commands, messages from that peer and from an unknown sender, and broken streams, while time
+ * passes. It must keep running with bounded memory, and still report its status. The input is a
+ * script: an event kind (u8), then its data. In messages, MARK and a number are replaced by the
+ * ID with that number, which a fuzzer could not guess.
  *
- * Each input runs twice: with a control node as the peer, and as the sender class that the input's
- * last byte selects. HM_FUZZ_SENDER=NAME runs only the class with that name in `attackers`. */
+ * Each input runs twice: with a control node as the peer, and as the sender class that the
+ * input's last byte selects. HM_FUZZ_SENDER=NAME runs only the class with that name in
+ * `attackers`. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
@@ -27,14 +28,14 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define MARK          0xf5
-#define CONNECTION    7u /* that commands come over */
-#define ASKING        8u /* that the node is asked over in the end */
+#define CONNECTION    7u /* the connection for commands */
+#define ASKING        8u /* the connection for the final status request */
 #define ACTS_MAX      20000u
 #define STEPS_MAX     64u
 #define TICKS_MAX     50u
 #define LOW_KINDS_END 220u /* a larger byte selects a message from HIGH_KINDS on */
 #define HIGH_KINDS    320u
-#define CLUSTER       99u /* that the node joins if it is not a control node */
+#define CLUSTER       99u /* ID of the cluster that a non-control node joins */
 #define ACT_BYTES_MAX (8u << 20)
 #define STATUS_CALL   77u
 
@@ -73,9 +74,9 @@ struct world {
     uint64_t cluster;
     struct hm_id ids[IDS];
     uint64_t reach_call;
-    uint64_t join_call; /* of the node's own last join */
+    uint64_t join_call; /* call number of the node's last join request */
     bool stopped;
-    bool reported; /* a status_reply over ASKING */
+    bool reported; /* a status_reply was sent on ASKING */
 };
 
 /* ---- a module of every kind of role ---- */
@@ -105,7 +106,7 @@ static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_reques
     return HM_OK;
 }
 
-/* Half of the questions lead to another one, to a role or to the node itself. */
+/* Half of the requests trigger a further request, to a role or to the node itself. */
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     uint64_t number;
@@ -196,7 +197,7 @@ static void drain(struct world *world)
     }
 }
 
-/* The node is woken when it wants to be, until that time has passed. */
+/* Advances the clock by `time`, and ticks the node at each of its deadlines. */
 static void pass(struct world *world, hm_ms time)
 {
     hm_ms until = world->now + time;
@@ -369,7 +370,7 @@ static void run_command(struct world *world, struct hm_bytes command)
 
 /* ---- the script ---- */
 
-/* The next `size` bytes, marks replaced. */
+/* Reads a 2-byte size and that many bytes, and replaces the marks with IDs. */
 static void take(struct world *world, struct hm_reader *in, struct hm_buf *out)
 {
     size_t size = hm_get_u8(in);
@@ -390,7 +391,7 @@ static struct hm_id id_of(const struct world *world, struct hm_reader *in)
     return world->ids[hm_get_u8(in) % IDS];
 }
 
-/* A generated message as bytes within another. */
+/* Generates and encodes a message for embedding in another message. */
 static struct hm_bytes nested(struct hm_reader *in, enum hm_message_kind kind,
                               struct hm_arena *arena)
 {
@@ -440,7 +441,7 @@ static void aim_state(const struct world *world, struct hm_reader *in, struct hm
     state->config = nested(in, HM_MSG_host_config, arena);
 }
 
-/* Ids, terms and places that mean something here. */
+/* Sets the message's IDs, terms and positions to values that are meaningful to the node. */
 static void aim(const struct world *world, struct hm_reader *in, struct hm_message *message,
                 struct hm_arena *arena)
 {

@@ -1,9 +1,9 @@
-/* A node whose data directory has any files: it starts, or says why not, and starts again from what
- * it has written.
+/* Fuzzes the start of a node from a data directory with arbitrary files. The node must either
+ * start or report an error, and must be able to restart from the files that it has written.
  *
- * The input is a row of files: which (u8), size (u16, little endian), content. Of some the content
- * is a generated message of the kind that belongs there, or has a right checksum. The first byte
- * says which roles the node has. */
+ * The first byte selects the node's roles. A sequence of files follows: a selector (u8), a size
+ * (u16, little endian) and the content. Flags in the selector request a generated message of the
+ * file's kind, or a valid checksum. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/node/consumer/state_cache.h"
@@ -17,15 +17,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 #define TICKS   20u
 #define CLUSTER 7u
 
-/* Bits of a file's first byte; below, which one it is. */
+/* Flags in a file's first byte. The lower bits select the file. */
 #define IS_MADE   0x80u
 #define IS_SEALED 0x40u
-#define IS_OF_KEY 0x20u /* one of the last three */
+#define IS_OF_KEY 0x20u /* selects one of the last three files */
 
 static const struct {
     const char *name;
-    enum hm_message_kind kind; /* of its content */
-    bool sealed;               /* by a checksum behind it */
+    enum hm_message_kind kind; /* the message that the file contains */
+    bool sealed;               /* the file ends with a checksum */
 } known[] = {
     {HM_NODE_IDENTITY_FILE, HM_MSG_node_identity, true},
     {HM_NODE_REJOIN_FILE, HM_MSG_node_identity, true},
@@ -42,7 +42,7 @@ static const struct {
 
 static const uint8_t key_seed[HM_KEY_BYTES] = {1};
 
-/* Of this node and its cluster, so that it is not refused at once. */
+/* Generates a message with this node's name and cluster ID, so that it passes the first checks. */
 static void make_content(enum hm_message_kind kind, uint8_t seed, struct hm_buf *out)
 {
     struct hm_random random;
@@ -114,7 +114,7 @@ static enum hm_status do_ops(struct disk *disk, const struct hm_io_action *actio
     return status;
 }
 
-/* False: the node refused to start. */
+/* Returns false if the node refused to start. */
 static bool run_node(struct disk *disk, uint8_t which)
 {
     struct hm_buf error = {0};

@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static struct hm_dns_map *map;
 static struct hm_dns_filters *filters;
 static struct hm_dns_tsig_keys *keys;
-static struct hm_dnssec_served served; /* who sets the bit DO gets signatures */
+static struct hm_dnssec_served served; /* queries with the DO bit get signatures */
 
 static struct hm_dns_name name_of(const char *text)
 {
@@ -38,7 +38,7 @@ static void put(struct hm_dns_zone *zone, const char *text, struct hm_dns_set *s
     }
 }
 
-/* `count` instances, one a host, of IPv4 and IPv6, every third suspect. */
+/* Adds `count` instances, one per host, with IPv4 and IPv6 addresses. Every third is suspect. */
 static void put_service(struct hm_dns_zone *zone, const char *name, const char *srv_name,
                         unsigned count)
 {
@@ -68,7 +68,7 @@ static void put_service(struct hm_dns_zone *zone, const char *name, const char *
     hm_dns_targets_fini(&targets);
 }
 
-/* A zone of other servers: more than fits a datagram. */
+/* Adds a delegation with `count` name servers, to exceed the size of a datagram. */
 static void delegate(const char *text, unsigned count)
 {
     struct hm_dns_set set = {.type = HM_DNS_NS, .ttl = 60};
@@ -89,7 +89,7 @@ static void delegate(const char *text, unsigned count)
     hm_buf_fini(&extra);
 }
 
-/* A record that people added; its data ends in the name `target`. */
+/* Adds a static record whose data ends with the name `target`. */
 static void put_own(struct hm_dns_zone *zone, const char *name, uint16_t type, const char *target)
 {
     struct hm_dns_set set = {.type = type, .ttl = 60};
@@ -102,7 +102,7 @@ static void put_own(struct hm_dns_zone *zone, const char *name, uint16_t type, c
     put(zone, name, &set, 1);
 }
 
-/* Chains, loops, names that grow until they are too long, and addresses of targets. */
+/* Adds alias chains, loops, DNAMEs that produce overlong names, and targets with addresses. */
 static void put_own_records(struct hm_dns_zone *zone)
 {
     static const struct {
@@ -144,7 +144,7 @@ static void place_filters(void)
     hm_conf_free(conf);
 }
 
-/* A zone that anybody may have, of which one message is sent. */
+/* Sends one message of a zone transfer, without access control. */
 static size_t transfer(struct hm_dns_transferrer *transferrer, struct hm_dns_answerer *answerer,
                        const struct hm_dns_client *client, struct hm_bytes packet,
                        const struct hm_dns_query *query, uint8_t *out, enum hm_dns_rcode *rcode)
@@ -154,7 +154,7 @@ static size_t transfer(struct hm_dns_transferrer *transferrer, struct hm_dns_ans
     (void)transferrer;
     (void)rcode;
     if (!image) {
-        static const uint8_t soa[2 + HM_DNS_SOA_NUMBERS_SIZE]; /* two empty names come first */
+        static const uint8_t soa[2 + HM_DNS_SOA_NUMBERS_SIZE]; /* starts with two root names */
         image = hm_dns_image_new(&apex, (struct hm_bytes){soa, sizeof soa}, 5);
     }
     struct hm_dns_transfer *sent =
@@ -194,14 +194,14 @@ static void found(bool compact)
 
 static void place_keys(void)
 {
-    keys = hm_dns_tsig_keys_new(1); /* that of `signed` in dns.tar, which is BADTIME */
+    keys = hm_dns_tsig_keys_new(1); /* key of the seed `signed` in dns.tar, which gets BADTIME */
     keys->keys[0] = (struct hm_dns_tsig_key){.name = name_of("kkk.test"), .secret_size = 40};
     for (uint8_t i = 0; i < 40; i++) {
         keys->keys[0].secret[i] = i;
     }
 }
 
-/* Some in a second, so that `rrl` does all that it can. */
+/* Advances the clock by 150 ms per query, so that `rrl` takes all its paths. */
 static struct hm_dns_answered answer_filtered(struct hm_dns_answerer *answerer,
                                               struct hm_bytes query, bool tcp, uint8_t *out)
 {
@@ -211,7 +211,7 @@ static struct hm_dns_answered answer_filtered(struct hm_dns_answerer *answerer,
     return hm_dns_answer_filtered(answerer, filters, &client, query, out);
 }
 
-/* Half of the zones are others'. */
+/* Accepts NOTIFY messages for half of the zones. */
 static bool hear(struct hm_dns_notified *notified, const struct hm_dns_name *zone,
                  const struct hm_addr *from, const struct hm_dns_name *key)
 {
@@ -244,7 +244,7 @@ static void ask(struct hm_bytes query, bool tcp, uint16_t udp_payload, bool filt
         return;
     }
     HM_ASSERT(size >= HM_DNS_HEADER_SIZE && memcmp(out, query.data, 2) == 0);
-    HM_ASSERT((out[2] & 0x80) != 0 && (out[3] & 0x80) == 0); /* a reply, never recursive */
+    HM_ASSERT((out[2] & 0x80) != 0 && (out[3] & 0x80) == 0); /* QR is set, RA is clear */
     ldns_pkt *packet = NULL;
     ldns_status status = ldns_wire2pkt(&packet, out, size);
     HM_ASSERT(status == LDNS_STATUS_OK);

@@ -1,6 +1,6 @@
-/* Any bytes as the settings of role dns. A node takes what the check has found good, and each
- * option of a zone is read from the cluster's records as the file says it. Files that the settings
- * name are left alone. */
+/* Fuzzes the settings of role dns. A node must accept all settings that pass validation, and each
+ * zone option must have the same value in the cluster's records as in the file. Files that the
+ * settings refer to are not opened. */
 #include "core/base/assert.h"
 #include "dns_processor/settings/primaries.h"
 #include "dns_processor/settings/secondaries.h"

@@ -1,10 +1,9 @@
-/* Role dns among members that commit anything and ask anything: records of its scopes, questions,
- * answers to its own, updates of one who may change all, and time that passes. It stays up, and its
- * zones can be exported.
+/* Fuzzes role dns with arbitrary records in its scopes, requests, responses, fully authorized
+ * updates, and passing time. The role must keep running, and its zones must stay exportable.
  *
- * The input is a script: what happens (u8), then what that takes; bytes stand behind their size
- * (u16, little endian). In them MARK stands for the zone's name: followed by 0 in wire form, else
- * as text. */
+ * The input is a script: an event kind (u8), then its data. Byte strings have a size prefix
+ * (u16, little endian). In them, MARK is replaced by the zone's name: in wire format if a 0
+ * follows, otherwise as text. */
 #include "core/base/assert.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
@@ -38,7 +37,7 @@ static bool needs_all(const struct hm_dns *dns, const struct hm_dns_named *zone)
 
 static const struct hm_dns_subsystem needing = {.needs_image = needs_all};
 
-/* Without those that send something to others. */
+/* Omits the subsystems that send to other servers. */
 const struct hm_dns_subsystem *const hm_dns_subsystems[] = {
     &hm_dns_subsystem_catalog_sync,
     &hm_dns_subsystem_committed_zones,
@@ -71,7 +70,7 @@ static void take(struct hm_reader *in, struct hm_buf *out)
         if (bytes.data[i] != MARK) {
             hm_put_u8(out, bytes.data[i]);
         } else if (i + 1 < bytes.size && bytes.data[i + 1] == 0) {
-            hm_buf_append(out, "\1a\4test", sizeof "\1a\4test"); /* the NUL is the root */
+            hm_buf_append(out, "\1a\4test", sizeof "\1a\4test"); /* the NUL is the root label */
             i++;
         } else {
             hm_buf_append_text(out, ZONE);
@@ -101,7 +100,7 @@ static void change_record(struct running *running, struct hm_reader *in, bool pr
     struct hm_buf key = {0};
     struct hm_buf value = {0};
     take(in, &key);
-    key.size = strlen(hm_buf_text(&key)); /* no message has a key with NUL */
+    key.size = strlen(hm_buf_text(&key)); /* keys in messages cannot contain NUL */
     struct hm_change_note note = {
         .kind = HM_CHANGE_RECORD, .scope = scope, .key = hm_buf_view(&key)};
     if (present) {
@@ -131,7 +130,7 @@ static void ask(struct running *running, struct hm_reader *in)
     ask_role(running, number, &body);
 }
 
-/* An update (RFC 2136) whose signature was good. */
+/* Applies an update (RFC 2136) as if its signature were valid. */
 static void update(struct running *running, struct hm_reader *in)
 {
     struct hm_dns *dns = running->ctx.state;

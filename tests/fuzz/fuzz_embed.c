@@ -1,7 +1,7 @@
-/* Fuzzes a server of libhivemind with hostile peers: raw frames, frames with a correct head, random
- * messages, and time in between. It must keep running, and still answer its program. The input is a
- * script: a kind of event (u8), then its data. The first byte chooses whether the server has
- * founded its log alone, has founded it with others, or waits to be added. */
+/* Fuzzes a libhivemind server with hostile peers: raw frames, frames with a valid header, random
+ * messages, and passing time. The server must keep running and respond to its application. The
+ * input is a script: an event kind (u8), then its data. The first byte selects whether the server
+ * bootstraps its log alone, bootstraps it with peers, or waits to be added. */
 #include "core/base/assert.h"
 #include "core/embed/internal.h"
 
@@ -9,14 +9,14 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-#define GENERATED_TO 244u /* kinds of messages end before */
+#define GENERATED_TO 244u /* exclusive upper bound of the generated message kinds */
 #define STEPS_MAX    64
 
 enum { RAW, HEADED, MADE, TIME, SUBMIT, LOST, EVENTS };
 
 struct world {
     hm_ms now;
-    struct hm_bytes frame; /* on its way to the server */
+    struct hm_bytes frame; /* the next frame for the server */
     bool there;
 };
 

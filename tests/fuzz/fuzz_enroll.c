@@ -1,6 +1,6 @@
-/* Fuzzes the parts of joining with a token that strangers can reach: the text of a token; modified
- * questions and answers, which must all be refused; and random messages in a valid question, which
- * the replicated state then processes. */
+/* Fuzzes the parts of token enrollment that unauthenticated clients can reach: the text of a token;
+ * modified requests and responses, which must all be rejected; and random messages in a valid
+ * request, which the replicated state then processes. */
 #include "core/base/assert.h"
 #include "core/log/replica.h"
 #include "core/state/authorization.h"
@@ -42,7 +42,7 @@ static void try_text(struct hm_bytes input)
     hm_buf_fini(&error);
 }
 
-/* True: it has changed. */
+/* Overwrites the frame with the input. Returns true if any of the first `counts` bytes changed. */
 static bool put_over(uint8_t *frame, size_t size, size_t counts, struct hm_bytes input)
 {
     size_t over = input.size < size ? input.size : size;
@@ -65,7 +65,7 @@ static void try_frames(struct hm_bytes input)
     bool has_key;
     hm_enroll_build_request(&token, secret, hm_bytes_of_text(text), question);
     memcpy(changed, question, sizeof question);
-    /* What stands behind the body is there for its length. */
+    /* The bytes after the body are only padding. */
     bool differs = put_over(changed, sizeof changed, 116 + strlen(text), input);
     enum hm_status status =
         hm_enroll_read(token.key_hash, (struct hm_bytes){changed, sizeof changed}, &read, &body);

@@ -1,7 +1,7 @@
-/* Fuzzes the opening of sealed frames and streams, with raw input and with our own frames that are
- * partly overwritten. Only an unmodified frame may open, and only once. The input also chooses the
- * frames of an insider with the cluster key, after which no honest frame may be refused. Also
- * fuzzes the answer to a stream's preamble, which needs the key, and both proofs of a signed
+/* Fuzzes the decryption of frames and streams, with raw input and with partly overwritten valid
+ * frames. Only an unmodified frame may be accepted, and only once. The input also selects frames
+ * from an attacker with the cluster key, after which no honest frame may be rejected. Also fuzzes
+ * the response to a stream's preamble, which requires the key, and both signatures of a
  * handshake. */
 #include "core/base/assert.h"
 #include "core/wire/signed_stream.h"
@@ -9,13 +9,13 @@
 
 #include <string.h>
 
-#define FORGERIES_MAX 40 /* more than one key has sessions */
+#define FORGERIES_MAX 40 /* exceeds the number of sessions per key */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const struct hm_key key = {{1, 2, 3, 4}};
 
-/* Flips the bits of the input, from the place that its first byte says. True: there were some. */
+/* XORs the input into `bytes`, at the offset in its first byte. Returns true if any bit changed. */
 static bool flip(uint8_t *bytes, size_t size, struct hm_bytes input)
 {
     bool changed = false;
@@ -88,7 +88,8 @@ static void try_greeting(struct hm_bytes input)
     HM_ASSERT((hm_greeting_read(&key, connector, greeting, &peer, &out) == HM_OK) == !changed);
 }
 
-/* Whoever has the cluster key can seal any greeting and any hello. Only the signed ones count. */
+/* Anyone with the cluster key can encrypt any greeting or hello. Only correctly signed messages may
+ * be accepted. */
 static void try_handshake(struct hm_bytes input, bool of_hello)
 {
     uint8_t preamble[HM_PREAMBLE_BYTES];
@@ -139,7 +140,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         struct hm_key again;
         hm_key_format(&parsed, text);
         HM_ASSERT(hm_key_parse(hm_bytes_of_text(text), &again) == HM_OK);
-        HM_ASSERT(memcmp(again.bytes, parsed.bytes, sizeof again.bytes) == 0); /* the first one */
+        HM_ASSERT(memcmp(again.bytes, parsed.bytes, sizeof again.bytes) == 0); /* the first key */
     }
     return 0;
 }

@@ -12,8 +12,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define FILES_MAX 8
 
-/* Bits of a file's kind: snapshot or segment; checksums made right; a segment that is there from
- * the start, not read when it is asked for; below, its number. */
+/* Bits of a file's kind: a snapshot instead of a segment; checksums are corrected; the segment is
+ * preloaded instead of read on demand; the file's number. */
 #define IS_SNAPSHOT 0x80u
 #define IS_REPAIRED 0x40u
 #define IS_THERE    0x20u
@@ -76,7 +76,7 @@ static enum hm_status read_store(void *context, const char *file, uint8_t *into,
     const struct store *store = context;
     size_t at = 0;
     (void)error;
-    /* Two may have one name, as in no directory. */
+    /* Unlike in a real directory, two files may have the same name. */
     while (strcmp(store->files[at].name, file) != 0 || store->files[at].content.size < size) {
         at++;
     }
@@ -84,12 +84,12 @@ static enum hm_status read_store(void *context, const char *file, uint8_t *into,
     return HM_OK;
 }
 
-/* The state that comes out is one that an engine could take: no gaps. */
+/* Checks that the restored log has no gaps, as the engine requires. */
 static void restored(void *context, const struct hm_message *message)
 {
     uint64_t *next = context;
     if (message->kind == HM_MSG_log_hard_state) {
-        *next = 0; /* another log */
+        *next = 0; /* the next log starts */
     } else if (message->kind == HM_MSG_log_snapshot) {
         *next = message->log_snapshot.last_index + 1;
     } else {

@@ -10,7 +10,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define MADE      255
-#define SENDS_MAX 64 /* at one moment: answers may make it ask again, but not without end */
+#define SENDS_MAX 64 /* limit per instant; responses must not cause endless retries */
 
 static void check_keepalive(const struct lite_lease *lease, const struct hm_buf *payload)
 {
@@ -82,7 +82,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         } else {
             hear(&lease, now, &in);
         }
-        if (step == 0x7e) { /* the names stand for others now, or for nobody */
+        if (step == 0x7e) { /* the join names resolve to other addresses, or to none */
             lite_lease_set_joins(&lease, joins, (size_t)now / 16 % 3);
         }
         if (lease.give_up_at == HM_NEVER && step == 0x7f) {

@@ -1,5 +1,4 @@
-/* Any bytes as what a machine tells of itself: files, tables of the kernel, and the output of
- * programs. */
+/* Fuzzes the parsers for system information: files, kernel tables and the output of programs. */
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/machine/http_probe.h"
@@ -60,7 +59,7 @@ static void read_system(struct hm_bytes bytes)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    uint8_t *exact = malloc(size ? size : 1); /* so that reading beyond it is found */
+    uint8_t *exact = malloc(size ? size : 1); /* so that overreads are detected */
     if (size) {
         memcpy(exact, data, size);
     }

@@ -1,7 +1,7 @@
-/* The file of nginx's routing table with any content: what is read of it is a sound table,
- * which is written and read as the same.
+/* Fuzzes the file of nginx's routing table. The loaded table must be valid, and must be
+ * unchanged after it is written and read back.
  *
- * The lowest bit of the first byte says whether the checksums are made right. */
+ * If the lowest bit of the first byte is set, the checksums are corrected first. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "ngx_hivemind/table_file_format.h"
@@ -67,7 +67,7 @@ static void make_file(unsigned kind, struct hm_bytes bytes, struct hm_buf *out)
     }
 }
 
-/* Every route is found under its name, and what it says can be read. Returns their number. */
+/* Checks that every route can be found by name and decoded. Returns the number of routes. */
 static size_t look(const struct hm_table *table, const struct hm_table *other)
 {
     struct hm_table_reading reading, beside;

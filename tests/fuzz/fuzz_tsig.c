@@ -1,5 +1,5 @@
-/* Fuzzes signed DNS messages (TSIG), requests and answers; messages that are signed here must be
- * accepted here. Also fuzzes the messages about keys. */
+/* Fuzzes DNS requests and responses with TSIG signatures. Messages that this code signs must pass
+ * its own verification. Also fuzzes the messages about keys. */
 #include "core/base/assert.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
@@ -10,7 +10,8 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-/* Every name is that of a key, but the root; its first label says of which algorithm. */
+/* Returns a key for every name except the root. The length of the first label selects the
+ * algorithm. */
 static bool find_key(void *context, const struct hm_dns_name *name, struct hm_dns_tsig_key *out)
 {
     (void)context;

@@ -55,7 +55,7 @@ static void read_grants(struct hm_bytes value)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    uint8_t *message = malloc(size + 1); /* exact, so that reading beyond it is found */
+    uint8_t *message = malloc(size + 1); /* exact size, so that overreads are detected */
     memcpy(message, data, size);
     message = realloc(message, size ? size : 1);
     if (size >= HM_DNS_HEADER_SIZE) {

@@ -1,5 +1,5 @@
-/* Fuzzes the decoder of messages: an accepted message must be encoded to the same bytes, and be
- * printable for people and programs without bytes that have another meaning there. */
+/* Fuzzes the message decoder. An accepted message must re-encode to the same bytes, and its text
+ * and JSON output must contain no unescaped special characters. */
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 #include "core/show/show.h"
@@ -14,7 +14,7 @@ static void check_table(const struct hm_message *message)
     struct hm_buf text = {0};
     hm_show_table(message, &sheet);
     hm_text_table_format(&sheet, &text);
-    for (size_t at = 0; at < text.size;) { /* lines */
+    for (size_t at = 0; at < text.size;) { /* for each line */
         const uint8_t *end = memchr(text.data + at, '\n', text.size - at);
         HM_ASSERT(end);
         size_t line = (size_t)(end - text.data) - at;
@@ -34,7 +34,7 @@ static void show(struct hm_event_hosts *hosts, struct hm_message *message, struc
     json_decref(hm_show_json(message));
     hm_event_hosts_learn(hosts, message);
     json_t *json = hm_show_event(hosts, &event, message);
-    HM_ASSERT(json_object_size(json) >= 8); /* none is missing, as text that is no UTF-8 would be */
+    HM_ASSERT(json_object_size(json) >= 8); /* invalid UTF-8 would drop a field */
     json_decref(json);
 }
 

@@ -1,6 +1,6 @@
-/* Fuzzes the committed settings of a zone: accepted settings must give a working zone, beside
- * another one with the same settings, and be encoded to the same bytes. Also fuzzes committed added
- * records, which must still be valid after they are encoded again. */
+/* Fuzzes the committed settings of a zone. Accepted settings must re-encode to the same bytes, and
+ * must produce a working zone next to a second zone with the same settings. Also fuzzes committed
+ * static records, which must stay valid after re-encoding. */
 #include "core/base/assert.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/settings/zone_settings.h"
@@ -27,7 +27,7 @@ static bool see_no_vhost(void *context, const char *name, struct hm_name *servic
     return false;
 }
 
-/* The nameservers as a node hands them to the builder: whole names. */
+/* Passes the name servers to the builder as a node does, with fully qualified names. */
 static void put_nameservers(struct hm_dns_build *build, const struct hm_zone_settings *settings,
                             struct hm_arena *arena)
 {

@@ -1,5 +1,5 @@
-/* Fuzzes the parser of zone files; the file may include itself. Each accepted record is formatted,
- * and must be parsed to the same record; so must a zone file that is made of all of them. */
+/* Fuzzes the zone file parser. The file may include itself. Each accepted record is formatted and
+ * must parse back to the same record, both alone and in a zone file with all records. */
 #include "core/base/assert.h"
 #include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_text.h"
@@ -9,7 +9,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 const char *__lsan_default_suppressions(void);
 
-/* ldns 1.8.3 forgets words of records that it refuses, such as IPSECKEY. */
+/* ldns 1.8.3 leaks memory for records that it rejects, such as IPSECKEY. */
 const char *__lsan_default_suppressions(void)
 {
     return "leak:ldns_str2rdf_\nleak:ldns_rdf_new_frm_data\n";
@@ -36,7 +36,7 @@ static const char *open_input(void *context, const char *path, size_t most, stru
     return NULL;
 }
 
-/* As `hivemind dns export` does. */
+/* Formats a record like `hivemind dns export`. */
 static void print_record(const struct hm_dns_file_record *record, struct hm_buf *out)
 {
     char type[HM_DNS_TYPE_TEXT_BYTES];

@@ -1,26 +1,26 @@
-/* Runs a transcript: commands to Raft nodes A to G, and below each what they did about it. Lines
- * that begin with `>` are commands, with `#` comments, the others are expected. `--rewrite` writes
- * what happened in place of what was expected.
+/* Runs a transcript: commands to the Raft nodes A to G, each followed by its expected output.
+ * Lines that begin with `>` are commands, and lines that begin with `#` are comments.
+ * `--rewrite` replaces the expected output with the actual output.
  *
- *   > seed A B C           before start: all hold a log of term 1 with these voters
- *   > entry A T I TEXT     before start: A's disk also holds a request of term T at index I
- *   > term A T             before start: A has been in term T
- *   > start A              starts or restarts A from its disk
- *   > found A              A founds the log
- *   > tick A [MS]          time moves to A's deadline, or by MS, and A ticks
- *   > deliver A B          the oldest message from A to B arrives
- *   > drop A [B]           all messages from A (to B) are lost
- *   > write A              everything that A gave to PERSIST becomes durable, and A is told
- *   > run [A B ..]         deliver and write among these, or all, until nothing moves
- *   > crash A              A is gone with what was not durable
- *   > set_back A N         A, which does not run, has lost its latest N writes
- *   > propose A TEXT, read A N, compact A [BYTES], learner A B, promote A B, remove A B,
- *     transfer A [B]
- *   > fail A, recover A    A's disk
- *   > reset A B            A's connection to B was reset
- *   > state                one line a node
+ *  > seed A B C           before start: all hold a log of term 1 with these voters
+ *  > entry A T I TEXT     before start: A's disk also holds a request of term T at index I
+ *  > term A T             before start: A has been in term T
+ *  > start A              starts or restarts A from its disk
+ *  > found A              A bootstraps the log
+ *  > tick A [MS]          time moves to A's deadline, or by MS, and A ticks
+ *  > deliver A B          the oldest message from A to B arrives
+ *  > drop A [B]           all messages from A (to B) are lost
+ *  > write A              A's pending PERSIST effects become durable, and A is notified
+ *  > run [A B ..]         delivers and writes among these nodes, or all, until they are idle
+ *  > crash A              A crashes, and loses all data that is not durable
+ *  > set_back A N         the stopped node A loses its latest N writes
+ *  > propose A TEXT, read A N, compact A [BYTES], learner A B, promote A B, remove A B,
+ *    transfer A [B]
+ *  > fail A, recover A    A's disk fails or recovers
+ *  > reset A B            A's connection to B is reset
+ *  > state                prints one line per node
  *
- * Messages wait in order between two nodes; nothing moves that no command moves. */
+ * Messages between two nodes are queued in order, and only commands deliver them. */
 #include "core/base/memory.h"
 #include "core/engine/raft.h"
 #include "tests/unit/engine/raft_snapshot.h"
@@ -32,7 +32,7 @@
 #define NODES_MAX   7
 #define WORDS_MAX   10
 #define ELECTION_MS 100u
-#define COMMAND_MS  2u /* what each command takes */
+#define COMMAND_MS  2u /* simulated time per command */
 
 struct parcel {
     int from;
@@ -47,13 +47,13 @@ static struct node {
     struct hm_bytes disk[4096]; /* all PERSISTs that are durable, in order */
     size_t disk_count;
     uint64_t applied;
-    size_t state_bytes; /* of the state machine, at least */
+    size_t state_bytes; /* minimum size of the state machine's state */
 } nodes[NODES_MAX];
 
 static struct parcel parcels[4096];
 static size_t parcels_count;
 static hm_ms now;
-static struct hm_buf out; /* what happened, in the form of the file */
+static struct hm_buf out; /* the actual transcript */
 
 static void say_message(struct hm_bytes bytes)
 {
@@ -63,7 +63,7 @@ static void say_message(struct hm_bytes bytes)
         struct hm_buf text = {0};
         hm_message_print(&text, &message);
         hm_put_u8(&text, 0);
-        /* Ids are as long as they are dull: node 1 is A. */
+        /* Abbreviate IDs to letters: node 1 is A. */
         for (char *at = (char *)text.data; *at;) {
             static const char zeros[] = "000000000000000000000000000000";
             if (strncmp(at, zeros, sizeof zeros - 1) == 0) {
@@ -106,7 +106,7 @@ static void say_notice(const struct hm_effect *effect, const struct hm_raft *raf
     hm_buf_printf(&out, " %llu\n", (unsigned long long)effect->number);
 }
 
-/* The state machine's state: a text, and as much as `compact` said. */
+/* Passes a snapshot to `use`. The state is a text, padded to the size given to `compact`. */
 static enum hm_status with_state(struct node *node, enum hm_status (*use)(struct hm_raft *raft,
                                                                           struct hm_buf *snapshot))
 {
@@ -233,7 +233,8 @@ static void to_disk(int self, const struct hm_message *message)
     hm_buf_fini(&bytes);
 }
 
-/* The disk keeps the PERSISTs themselves; what a journal would make of them is found here. */
+/* Starts a node from the PERSIST effects on its disk, in the order in which a journal would restore
+ * them. */
 static void start(int self)
 {
     struct node *node = &nodes[self];
@@ -246,7 +247,7 @@ static void start(int self)
     for (size_t kind = 0; kind < 3; kind++) {
         for (size_t i = 0; i < node->disk_count; i++) {
             struct hm_message message;
-            bool last = true; /* of a kind of which only the latest counts */
+            bool last = true; /* for some kinds, only the latest is restored */
             if (hm_message_decode_only(node->disk[i], order[kind], &arena, &message) != HM_OK) {
                 continue;
             }
@@ -354,7 +355,7 @@ static void compact(struct node *node, const char *bytes)
     hm_buf_append_text(&out, status == HM_OK ? "" : "  refused\n");
 }
 
-/* Commands about a node's disk, time or connections; false: not one of them. */
+/* Runs a command about a node's disk, time or connections. Returns false for any other command. */
 static bool disturb(int self, char **word, int other)
 {
     struct node *node = &nodes[self];
@@ -459,7 +460,8 @@ static void end(void)
     }
 }
 
-/* Keeps comments and empty lines, runs commands, drops what was expected. */
+/* Copies comments and empty lines to the output, runs the commands, and skips the expected
+ * lines. */
 static void play(struct hm_buf *file)
 {
     hm_put_u8(file, 0);

@@ -16,7 +16,8 @@
 #include <string.h>
 
 #define READ_RETRY_MS 500u
-/* cluster, starts of the sender, whether it is brief, for whom */
+/* Size of a simulated header: cluster ID, the sender's start count, the brief flag, the receiver's
+ * ID. */
 #define HEADER_BYTES 33u
 
 /* ---- the roles of the nodes, as modules ---- */
@@ -25,7 +26,8 @@ struct host_state {
     uint64_t round;
 };
 
-/* The node keeps a copy of its configuration; the address in it says whose it is. */
+/* The cluster under test. Modules find their node in it by the address in the node's
+ * configuration. */
 static struct cluster *current;
 
 static struct cluster_node *node_of(struct hm_module_ctx *ctx)
@@ -94,7 +96,7 @@ static const struct hm_module roles[] = {
      .tick = host_again},
 };
 
-/* ---- acts ---- */
+/* ---- I/O actions ---- */
 
 struct hm_addr cluster_addr(size_t slot)
 {
@@ -104,7 +106,7 @@ struct hm_addr cluster_addr(size_t slot)
     return addr;
 }
 
-/* The messages of a payload, for the trace; the sender's id and address stand before them. */
+/* Writes the messages of a payload to the trace. The sender's ID and address precede them. */
 static void trace_payload(struct cluster_node *node, size_t to, struct hm_bytes payload)
 {
     struct hm_arena arena = {0};
@@ -128,7 +130,7 @@ static void trace_payload(struct cluster_node *node, size_t to, struct hm_bytes 
     hm_arena_fini(&arena);
 }
 
-/* Whom an act is about. False: nobody has that address. */
+/* Finds the slot that an I/O action is addressed to. Returns false if no slot has that address. */
 static bool find_peer(struct cluster_node *node, const struct hm_io_action *action, size_t *slot)
 {
     *slot = (size_t)action->addr.ip[3] - 1;
@@ -165,7 +167,7 @@ static void send(struct cluster_node *node, const struct hm_io_action *action)
     }
     const struct cluster_lite *lite = lite_at(node->cluster, to);
     if (lite && action->addr.ip[2] != lite->place) {
-        return; /* it has moved */
+        return; /* the lite host has changed its address */
     }
     struct hm_buf bytes = {0};
     hm_put_u64(&bytes, node->header_cluster);
@@ -239,8 +241,8 @@ static void pump(struct cluster_node *node)
             break;
         case HM_IO_ACTION_WAITING:
         case HM_IO_ACTION_CLUSTER_REQUEST: /* there is no other cluster */
-        case HM_IO_ACTION_ENROLLED:        /* nobody here joins by a token */
-        case HM_IO_ACTION_RESOLVE:         /* addresses are what is named */
+        case HM_IO_ACTION_ENROLLED:        /* no simulated node enrolls with a token */
+        case HM_IO_ACTION_RESOLVE:         /* the simulation uses no host names */
             break;
         case HM_IO_ACTION_STOPPED:
             sim_trace(world, "%s: stopped, %s", node->config.name.text,
@@ -275,7 +277,7 @@ static void pump(struct cluster_node *node)
             sim_fail(world, "%s puts its control data aside", node->config.name.text);
         } else if (node->stop_status == HM_STALE) {
             operator_put_aside(node);
-        } else if (node->stop_status == HM_NOT_READY) { /* role control was allowed, or is not */
+        } else if (node->stop_status == HM_NOT_READY) { /* the node gained or lost role control */
             sim_after(world, 10, boot_again, node->cluster, node->slot);
         }
         return;
@@ -298,8 +300,8 @@ static void end_turn(void *context, uint64_t starts, struct hm_bytes bytes)
     }
 }
 
-/* After an event: with every other seed what comes within one millisecond is one turn of the loop,
- * as in a daemon under load; else each event is a turn of its own. */
+/* Performs the node's I/O after an event. With `has_turns`, all events of one millisecond form one
+ * turn of the event loop, as in a daemon under load. Otherwise each event is a separate turn. */
 void cluster_settle(struct cluster_node *node)
 {
     struct cluster *cluster = node->cluster;
@@ -317,14 +319,15 @@ void cluster_ask(struct cluster_node *node, uint64_t connection, const struct hm
     hm_message_encode(&bytes, question);
     hm_node_control_owner(node->node, node->cluster->world.now, connection, hm_buf_view(&bytes));
     hm_buf_fini(&bytes);
-    pump(node); /* some look at the answer at once */
+    pump(node); /* some callers read the response immediately */
 }
 
-/* ---- what comes in, put off while the node is paused ---- */
+/* ---- input, deferred while the node is paused ---- */
 
 static void disk_done(void *context, uint64_t number, enum hm_status status);
 
-/* A batch that ended in a pause: its status, then its number. */
+/* Delivers a disk completion that was deferred by a pause. `bytes` has the status and the batch
+ * number. */
 static void disk_done_late(void *context, uint64_t starts, struct hm_bytes bytes)
 {
     struct cluster_node *node = context;
@@ -354,8 +357,8 @@ static void disk_done(void *context, uint64_t number, enum hm_status status)
     cluster_settle(node);
 }
 
-/* Sealing is elsewhere; this much of it shows: a brief datagram opens only for who has heard the
- * sender in full, since both started and since the sender's cluster changed. */
+/* Models the decryption of brief datagrams: a receiver can decrypt one only if it has received a
+ * full datagram from the sender since both started and since the sender's cluster ID changed. */
 static bool does_open(struct cluster_node *node, size_t from, bool stream, uint64_t cluster,
                       uint64_t starts, bool brief)
 {
@@ -366,7 +369,7 @@ static bool does_open(struct cluster_node *node, size_t from, bool stream, uint6
     return !brief || (heard->starts == starts && heard->header_cluster == cluster);
 }
 
-/* And what names a node opens for no other. */
+/* Returns true if this node can decrypt a frame for the ID `meant`: its own ID, or no ID. */
 static bool is_meant(const struct cluster_node *node, struct hm_bytes meant)
 {
     struct hm_id id;
@@ -375,16 +378,19 @@ static bool is_meant(const struct cluster_node *node, struct hm_bytes meant)
            hm_plant("opens_frames_for_other_nodes");
 }
 
-/* Both ends sign a stream. False: the sender keeps the payload back. */
+/* Models the signed handshake of a stream. Returns false if the sender withholds the payload from
+ * this receiver. */
 static bool shakes_hands(const struct cluster_node *node, const struct cluster_node *sender,
                          struct hm_bytes payload, struct hm_id *signer)
 {
-    *signer = hm_key_id_in((const struct hm_id *)payload.data); /* the key may have changed since */
+    /* The sender may have a new key by now. */
+    *signer = hm_key_id_in((const struct hm_id *)payload.data);
     return !sender->runs ||
            hm_node_judge_receiver(sender->node, &node->id, &node->key, payload) == HM_OK;
 }
 
-/* A message in a pause: from, stream, then the payload. */
+/* Delivers a message that was deferred by a pause. `bytes` has the sender, the stream flag and the
+ * payload. */
 static void receive_late(void *context, uint64_t starts, struct hm_bytes bytes);
 
 static void receive(struct cluster *cluster, size_t to, size_t from, bool stream,
@@ -456,12 +462,13 @@ static void net_datagram(void *context, size_t to, size_t from, struct hm_bytes 
 
 static void net_stream(void *context, size_t to, size_t from, struct hm_bytes bytes)
 {
-    if (!lite_at(context, to)) { /* a lite host reads no streams: one may lead to it by mistake */
+    if (!lite_at(context, to)) { /* lite hosts ignore streams that were redirected to them */
         receive(context, to, from, true, bytes);
     }
 }
 
-/* A stream that came or went in a pause: its peer, and why it went. */
+/* Delivers a stream event that was deferred by a pause. `bytes` has the peer, the up flag and the
+ * status. */
 static void stream_late(void *context, uint64_t starts, struct hm_bytes bytes);
 
 static void tell_stream(struct cluster_node *node, size_t peer, bool up, enum hm_status why)
@@ -510,7 +517,7 @@ static void net_refused(void *context, size_t from, size_t to)
     struct cluster *cluster = context;
     struct hm_addr addr = cluster_addr(to);
     if (lite_at(cluster, to)) {
-        return; /* to its keeper one that is gone is silent, whatever its machine says */
+        return; /* a keeper detects a dead lite host only by timeout */
     }
     if (lite_at(cluster, from)) {
         if (cluster->nodes[to].machine) {
@@ -525,7 +532,7 @@ static void net_refused(void *context, size_t from, size_t to)
 static const struct sim_net_hooks net_hooks = {net_runs, net_datagram, net_stream,
                                                net_up,   net_down,     net_refused};
 
-/* ---- lives ---- */
+/* ---- starts and crashes ---- */
 
 void cluster_crash(struct cluster *cluster, size_t slot, bool power)
 {
@@ -544,8 +551,8 @@ static void boot_again(void *context, uint64_t slot, struct hm_bytes bytes)
     cluster_boot(context, slot);
 }
 
-/* Whoever starts a node gives it the next release, now or another time; now, if the cluster has
- * gone there already. */
+/* Randomly upgrades a starting node to the next release. Always upgrades the node if the cluster
+ * already requires that release. */
 static void perhaps_upgrade(struct cluster *cluster, struct cluster_node *node)
 {
     uint32_t level = 0;
@@ -615,7 +622,7 @@ void cluster_boot(struct cluster *cluster, size_t slot)
     sim_trace(world, "%s: starts with %zu files", node->config.name.text, count);
     enum hm_status status = hm_node_start(node->node, world->now,
                                           CLUSTER_WALL_START_MS + world->now, files, count, &error);
-    if (status == HM_WRONG_FEATURE) { /* as it should be, if its release is the older one */
+    if (status == HM_WRONG_FEATURE) { /* expected if the node runs the older release */
         sim_trace(world, "%s: %.*s", node->config.name.text, (int)error.size, (char *)error.data);
         hm_buf_fini(&error);
         end_process(node, false);
@@ -681,7 +688,7 @@ static void kill_for_good(void *context, uint64_t slot, struct hm_bytes bytes)
     sim_net_died(&cluster->net, slot, !cluster->nodes[slot].machine);
 }
 
-/* All control nodes are members, and three of them vote, as each of them knows. */
+/* Returns true if every control node sees all control nodes as members, and three voters. */
 static bool has_all_controls(const struct cluster *cluster)
 {
     for (size_t i = 0; i < cluster->control_count; i++) {
@@ -700,8 +707,8 @@ static bool has_all_controls(const struct cluster *cluster)
     return true;
 }
 
-/* A machine is set up anew, in whatever weather: it must not found a cluster beside the one that it
- * was in. So it can be while the others are in that cluster, all of them. */
+/* Reinstalls a control node during the faults. The node must not bootstrap a second cluster. This
+ * is guaranteed only while all other control nodes belong to the first cluster. */
 static void wipe_one(void *context, uint64_t number, struct hm_bytes bytes)
 {
     (void)number;
@@ -773,7 +780,7 @@ void cluster_init(struct cluster *cluster, uint64_t seed, bool loud)
     cluster->dns_count = sim_between(world, 1, 3);
     cluster->host_count = sim_between(world, 1, 6);
     cluster->count = cluster->control_count + cluster->dns_count + cluster->host_count;
-    /* A slice of 4 and one consumer per push: a full-mesh shortcut fails. */
+    /* With 4 rings and one consumer per push, code that assumes a full mesh fails. */
     bool narrow = sim_chance(world, 500);
     cluster->rings = narrow ? 4 : 0;
     cluster->fanout = narrow ? 1 : 0;
@@ -804,7 +811,7 @@ void cluster_start(struct cluster *cluster)
     if (cluster->calm) {
         return;
     }
-    if (!cluster->wipes) { /* a log may have one voter, whose disk is lost */
+    if (!cluster->wipes) { /* a wipe could destroy a log's only voter */
         writers_start(cluster);
     }
     if (cluster->recovers) {
@@ -821,7 +828,7 @@ void cluster_start(struct cluster *cluster)
                   cluster->count - 1);
     }
     for (size_t i = 0; cluster->upgrades && i < cluster->count; i++) {
-        /* One after the other, when all is well again. */
+        /* Upgrades the remaining nodes one at a time, after the faults have healed. */
         sim_after(world, cluster->until + 8000 + 1000 * i, upgrade_rest, cluster, i);
     }
     cluster->faults = (struct sim_faults){.world = world,

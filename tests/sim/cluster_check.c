@@ -54,9 +54,9 @@ static void note_joined(struct cluster *cluster, const struct hm_id *id)
     }
 }
 
-/* ---- slices ---- */
+/* ---- partial views ---- */
 
-/* The members at a position of feed `members`, as a control node first said. */
+/* Returns the member list at a position of feed `members`, as first seen on a control node. */
 static struct cluster_list *list_at(struct cluster *cluster, uint64_t position)
 {
     cluster->lists =
@@ -82,7 +82,7 @@ static uint64_t distance(uint32_t ring, bool forward, const struct hm_id *from,
     return forward ? b - a : a - b;
 }
 
-/* The nearest of a list beyond `limit`, by looking at all. NULL: there is none. */
+/* Returns the nearest ID on the ring at a distance above `limit`, by linear search, or NULL. */
 static const struct hm_id *nearest_beyond(const struct cluster_list *list, uint32_t ring,
                                           bool forward, const struct hm_id *self, uint64_t limit)
 {
@@ -96,13 +96,14 @@ static const struct hm_id *nearest_beyond(const struct cluster_list *list, uint3
     return best;
 }
 
-/* What a node knows of each side is where the list of all begins there, at its position. */
+/* Checks that the node's neighbors on each side of each ring are the nearest members of the full
+ * list at the same feed position. */
 static void check_slice(struct cluster_node *node, const struct hm_view *view)
 {
     const struct hm_partial_view *slice = hm_node_slice(node->node);
     struct cluster_list *list = list_at(node->cluster, slice->position);
     if (!slice->started || list->count == 0) {
-        return; /* no control node has stopped there */
+        return; /* the member list at this position was not recorded */
     }
     for (uint32_t side = 0; side < 2 * slice->config.rings; side++) {
         struct hm_peer known[HM_RINGS_DEPTH];
@@ -127,7 +128,7 @@ static void check_slice(struct cluster_node *node, const struct hm_view *view)
     }
 }
 
-/* Each node holds a stream to those who come next on the first rings, and to nobody else. */
+/* Checks that the node holds streams to its successors on the first rings, and to no other node. */
 static void check_held(struct cluster_node *node)
 {
     struct cluster *cluster = node->cluster;
@@ -150,8 +151,8 @@ static void check_held(struct cluster_node *node)
     }
 }
 
-/* Each host with a committed config has its place in the records, and nobody else: that of its
- * member. */
+/* Checks that exactly the hosts with a committed config have an address record, and that the record
+ * matches the member. */
 static void check_places(struct cluster_node *node, const struct hm_view *view)
 {
     struct hm_range hosts = hm_records_range(&view->records, HM_SCOPE_HOSTS);
@@ -173,8 +174,8 @@ static void check_places(struct cluster_node *node, const struct hm_view *view)
     }
 }
 
-/* Control nodes have the state machine: at one index all have the same. What they know as members
- * was committed. */
+/* Checks that all control nodes have the same state at the same index, and records their members as
+ * committed. */
 static void check_control(struct cluster_node *node, const struct hm_view *view)
 {
     struct cluster *cluster = node->cluster;
@@ -184,7 +185,7 @@ static void check_control(struct cluster_node *node, const struct hm_view *view)
         hash = hm_hash_id(hash ^ member->joined, &member->id);
         note_joined(cluster, &member->id);
     }
-    /* One turn may let a node in and remove it. */
+    /* A node may be admitted and removed within one turn, so read the events too. */
     for (uint64_t index = node->seen_index + 1; index <= view->index; index++) {
         HM_LOCAL(hm_arena, arena);
         struct hm_message body;
@@ -197,7 +198,7 @@ static void check_control(struct cluster_node *node, const struct hm_view *view)
     hash = hash ? hash : 1;
     cluster->highest = view->index > cluster->highest ? view->index : cluster->highest;
     if (hm_node_generation(node->node) != cluster->generation) {
-        return; /* left behind, and others may still follow it */
+        return; /* a node of an old generation may diverge */
     }
     check_places(node, view);
     note_list(cluster, view);
@@ -224,7 +225,7 @@ static uint64_t hash_of_records(const struct hm_records *records)
     return hash ? hash : 1;
 }
 
-/* Whoever follows the records has at each position what the control plane had there. */
+/* Checks that a node's records match the control plane's records at the same feed position. */
 static void check_records(struct cluster_node *node, const struct hm_view *view)
 {
     struct cluster *cluster = node->cluster;
@@ -259,7 +260,8 @@ static bool is_older(const struct hm_version *a, const struct hm_version *b)
     return a->boot != b->boot ? a->boot < b->boot : a->seq < b->seq;
 }
 
-/* The index at which a committed config last changed; 0: there is none. */
+/* Returns the index of the last change to the host's committed config, or 0 if there is no
+ * config. */
 static uint64_t config_index(const struct hm_view *view, const struct hm_id *host)
 {
     char key[HM_ID_TEXT_BYTES];
@@ -269,7 +271,7 @@ static uint64_t config_index(const struct hm_view *view, const struct hm_id *hos
     return record ? record->index : 0;
 }
 
-/* Since when the log has it without a break; 0: it has not, as far as is known here. */
+/* Returns the index at which the host last joined, or 0 if this view does not have the host. */
 static uint64_t joined_at(const struct hm_view *view, const struct hm_catalog_host *host)
 {
     const struct hm_member *member = hm_members_find(&view->members, &host->id);
@@ -278,9 +280,9 @@ static uint64_t joined_at(const struct hm_view *view, const struct hm_catalog_ho
     return member ? member->joined : is_lite && hm_id_equal(&lite.id, &host->id) ? lite.joined : 0;
 }
 
-/* A config that changed since its host was a member was removed; the brake may have brought it back
- * for a while. So may a recovery that knows nothing of the removal. A lite host that was let go and
- * is kept again begins with what its keeper told the log first. */
+/* Returns true if the host's version may go back because the host counts as a new member. This
+ * happens when the removal brake restores the committed config of a removed host, when a recovery
+ * undoes a removal, and when a dropped lite host gets a new lease. */
 static bool is_another(const struct cluster_served *served, const struct hm_catalog_host *host,
                        bool member, uint64_t joined, uint64_t index, uint64_t epoch)
 {
@@ -294,7 +296,8 @@ static bool is_another(const struct cluster_served *served, const struct hm_cata
     return served->lite ? again || (host->braked && !served->braked) : index != served->index;
 }
 
-/* A lite host that comes back when nobody knows it any more may begin anew. */
+/* Records which served hosts have left the catalog. Lite hosts are forgotten, because they may
+ * return with a lower version. */
 static void note_gone(struct cluster_node *node, const struct hm_view *view,
                       const struct hm_catalog *catalog)
 {
@@ -348,7 +351,7 @@ static void check_served(struct cluster_node *node, const struct hm_view *view,
     note_gone(node, view, catalog);
 }
 
-/* Whoever was started, in whatever order and weather, is in one cluster. */
+/* Checks that all nodes belong to one cluster, regardless of start order and faults. */
 static void check_cluster(struct cluster_node *node, const struct hm_view *view)
 {
     struct cluster *cluster = node->cluster;
@@ -434,7 +437,7 @@ static void check_consumer_end(struct cluster_node *node)
     }
 }
 
-/* A stream that is held stands by now, though nobody has used it. */
+/* Checks at the end of the run that every held stream is open, even if it was never used. */
 static void check_held_end(const struct cluster_node *node)
 {
     struct cluster *cluster = node->cluster;

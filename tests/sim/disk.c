@@ -189,7 +189,7 @@ static enum hm_status apply(struct sim_disk *disk, const struct hm_disk_op *op)
         HM_ASSERT(file);
         if (find(disk, op->to)) {
             drop_file(disk, find(disk, op->to));
-            file = find(disk, op->file); /* the last one has taken the place of what was dropped */
+            file = find(disk, op->file); /* drop_file moved the last file */
         }
         snprintf(file->seen.name, sizeof file->seen.name, "%s", op->to);
         disk->renamed++;
@@ -203,7 +203,7 @@ static enum hm_status apply(struct sim_disk *disk, const struct hm_disk_op *op)
     return HM_IO;
 }
 
-/* Does the operations until one fails. */
+/* Stops at the first operation that fails. */
 enum hm_status sim_disk_do(struct sim_disk *disk, const struct hm_disk_op *ops, size_t count)
 {
     enum hm_status status = HM_OK;
@@ -276,7 +276,7 @@ void sim_disk_crash(struct sim_disk *disk, bool power)
         if (batch->ops) {
             enum hm_status status =
                 sim_disk_do(disk, batch->ops, sim_between(disk->world, 0, batch->op_count));
-            (void)status; /* nobody is told */
+            (void)status; /* the process has crashed, so the result is unused */
         }
         drop_batch(batch);
     }

@@ -48,7 +48,7 @@ static void crash(struct sim_faults *faults, size_t node, bool power)
 {
     faults->hooks->crash(faults->context, node, power);
     sim_net_died(faults->net, node, power);
-    /* Half of them are back before the others have elected anyone. */
+    /* Half of the crashed nodes restart before an election can finish. */
     hm_ms most = sim_chance(faults->world, 500) ? 150 : 4000;
     sim_after(faults->world, sim_between(faults->world, 10, most), restart, faults, node);
 }
@@ -80,7 +80,8 @@ static void cut_links(struct sim_faults *faults, enum sim_fault fault, size_t vi
     sim_after(faults->world, sim_between(faults->world, 50, 6000), heal_links, faults, 0);
 }
 
-/* Somebody on the wire, without the key, leads what a node sends to a second one to a third. */
+/* Simulates a network attacker without keys, who redirects the victim's messages for one node to
+ * another node. */
 static void relay(struct sim_faults *faults, size_t victim)
 {
     struct sim_world *world = faults->world;

@@ -94,8 +94,8 @@ bool sim_run_workload(const struct cluster_workload *workload, uint64_t seed, bo
     return run_nodes(totals, why);
 }
 
-/* Several consumers that are often behind each other, and hosts that are out and in again before
- * all have heard of it. */
+/* Runs several consumers that often lag behind each other, and hosts that rejoin before all nodes
+ * have learned of their removal. */
 static bool run_churn(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     cluster_init(&cluster, seed, loud);
@@ -107,7 +107,7 @@ static bool run_churn(uint64_t seed, bool loud, struct sim_totals *totals, char 
     return run_nodes(totals, why);
 }
 
-/* Lite hosts and several who keep them; one of these comes late. */
+/* Runs lite hosts with several keepers, one of which joins late. */
 static bool run_lite(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     cluster_init(&cluster, seed, loud);
@@ -121,7 +121,7 @@ static bool run_lite(uint64_t seed, bool loud, struct sim_totals *totals, char w
     return run_nodes(totals, why);
 }
 
-/* Nothing goes wrong but this: hosts, lite ones too, fail at once or one after the other. */
+/* Runs mass failures without other faults: hosts and lite hosts fail together or one at a time. */
 static bool run_brake(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     cluster_init(&cluster, seed, loud);
@@ -149,8 +149,8 @@ static bool run_lost(uint64_t seed, bool loud, struct sim_totals *totals, char w
     return run_nodes(totals, why);
 }
 
-/* One configuration for all control nodes: any of them may found the cluster, and one does. Some
- * seeds have a few that only join. */
+/* All control nodes have the same configuration: each may bootstrap the cluster, and exactly one
+ * must. With some seeds, a few control nodes may only join. */
 static bool run_bootstrap(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     cluster_init(&cluster, seed, loud);

@@ -7,8 +7,8 @@
 #include <string.h>
 
 #define LITE_PORT 9700u
-#define QUIET_MS  32000u /* from the end of the faults to the last things that happen to them, */
-#define LAST_MS   2000u  /* which take so long */
+#define QUIET_MS  32000u /* from the end of the faults to the final lite host events */
+#define LAST_MS   2000u  /* duration of the final events */
 
 struct cluster_lite *lite_at(struct cluster *cluster, size_t slot)
 {
@@ -111,12 +111,13 @@ static void send(struct cluster_lite *lite, struct hm_bytes payload)
               cluster->nodes[to].config.name.text, (unsigned long long)lite->lease.call,
               (unsigned long long)lite->lease.version.boot,
               (unsigned long long)lite->lease.version.seq);
-    hm_put_u64(&bytes, 0); /* of no cluster */
+    hm_put_u64(&bytes, 0); /* no cluster ID */
     hm_put_u64(&bytes, lite->starts);
-    hm_put_u8(&bytes, false); /* in full */
-    hm_buf_append(&bytes, (struct hm_id){{0}}.bytes,
-                  sizeof(struct hm_id)); /* to whoever is there */
-    hm_put_u8(&bytes, from.ip[2]);       /* it may have moved when this arrives */
+    /* Not a brief datagram. */
+    hm_put_u8(&bytes, false);
+    hm_buf_append(&bytes, (struct hm_id){{0}}.bytes, sizeof(struct hm_id)); /* no receiver ID */
+    /* The address may change before delivery. */
+    hm_put_u8(&bytes, from.ip[2]);
     hm_buf_append(&bytes, payload.data, payload.size);
     sim_net_datagram(&cluster->net, lite->slot, to, hm_buf_view(&bytes));
     hm_buf_fini(&lite->sent);
@@ -158,7 +159,7 @@ static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
     plan(lite);
 }
 
-/* What comes in a pause is lost: answers of so long ago are of no use. */
+/* Drops datagrams that arrive during a pause, because they would be stale afterwards. */
 void lite_receive(struct cluster_lite *lite, size_t from, struct hm_bytes payload)
 {
     struct hm_addr sender = cluster_addr(from);
@@ -178,7 +179,7 @@ void lite_refused(struct cluster_lite *lite, size_t by)
     }
 }
 
-/* ---- its lives ---- */
+/* ---- starts, stops and moves ---- */
 
 void lite_kill(struct cluster_lite *lite)
 {
@@ -226,7 +227,7 @@ static void boot_late(void *context, uint64_t starts, struct hm_bytes bytes)
     }
 }
 
-/* Its address changes, and it does not know. */
+/* Changes the lite host's address without notifying its process. */
 static void move(struct cluster_lite *lite)
 {
     lite->place++;
@@ -234,7 +235,7 @@ static void move(struct cluster_lite *lite)
     changed(lite);
 }
 
-/* Of its own will; it says so as long as somebody may hear it. */
+/* Stops the lite host gracefully. It first withdraws its lease, if it may have one. */
 static void stop(struct cluster_lite *lite)
 {
     if (lite->runs && !lite->lease.withdrawing) {
@@ -248,7 +249,8 @@ static void stop(struct cluster_lite *lite)
     }
 }
 
-/* One thing happens to it; what ends comes back within `most`, 0: never. */
+/* Applies one random event to the lite host. A stopped host restarts within `most` ms, or never if
+ * `most` is 0. */
 static void happen(struct cluster_lite *lite, hm_ms most)
 {
     struct sim_world *world = &lite->cluster->world;
@@ -268,7 +270,7 @@ static void happen(struct cluster_lite *lite, hm_ms most)
     if (most == 0) {
         lite->gone = true;
     } else {
-        /* One that says good-bye comes back when that is done, or by another time. */
+        /* The restart is skipped if the host is still withdrawing. */
         sim_after(world, sim_between(world, 10, most), boot_late, lite, 0);
     }
 }
@@ -285,8 +287,8 @@ static void live(void *context, uint64_t number, struct hm_bytes bytes)
     }
 }
 
-/* When all has been well for long. All of them at once are for the removal brake, which brings back
- * who was gone first. */
+/* Applies the final event, after a long period without faults. With `together`, all lite hosts die
+ * at once, so that the removal brake must restore those that expired first. */
 static void last(void *context, uint64_t together, struct hm_bytes bytes)
 {
     (void)bytes;

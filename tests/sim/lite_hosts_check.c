@@ -6,14 +6,15 @@
 
 #include <string.h>
 
-#define SETTLED_MS  15000u /* from the end of the faults until all that lives is known */
-#define KNOWN_MS    5000u  /* in quiet: from a change of one until all know it */
-#define GONE_MS     8000u  /* beyond its lease; the brake counts from the end of the last lease */
-#define COME_MS     16000u /* a keeper comes, */
-#define GO_MS       24000u /* and one goes; so long after the end of the faults */
+#define SETTLED_MS 15000u /* from the end of the faults until all live hosts are known */
+#define KNOWN_MS   5000u  /* time for a change to reach all nodes, without faults */
+/* Extra time after a lease expires; the brake starts when the last lease expires. */
+#define GONE_MS     8000u
+#define COME_MS     16000u /* from the end of the faults until a keeper joins */
+#define GO_MS       24000u /* from the end of the faults until a keeper leaves */
 #define REPEATED_MS 300u
 #define WATCH_MS    100u
-#define MOVED_MS    7500u /* until its share has moved */
+#define MOVED_MS    7500u /* time for that keeper's leases to move */
 
 bool lites_clock_is_wrong(const struct cluster *cluster, const struct hm_id *id)
 {
@@ -44,7 +45,7 @@ static bool is_keeper(const struct cluster_node *node)
     return strcmp(node->role, "dns") == 0;
 }
 
-/* The state as the leader has it; NULL: nobody leads. */
+/* Returns the leader's view, or NULL if there is no leader. */
 static const struct hm_view *leaders_view(const struct cluster *cluster)
 {
     for (size_t i = 0; i < cluster->control_count; i++) {
@@ -56,7 +57,7 @@ static const struct hm_view *leaders_view(const struct cluster *cluster)
     return NULL;
 }
 
-/* The node that is to answer for it; NULL: none. */
+/* Returns the lite host's keeper according to the leader, or NULL. */
 static struct cluster_node *keeper_of(const struct cluster_lite *lite)
 {
     struct cluster *cluster = lite->cluster;
@@ -73,9 +74,9 @@ static struct cluster_node *keeper_of(const struct cluster_lite *lite)
     return NULL;
 }
 
-/* ---- one lite host, as a node knows it ---- */
+/* ---- a node's view of one lite host ---- */
 
-/* NULL: the config says what it should. */
+/* Returns how the config differs from the lite host's actual config, or NULL if they match. */
 static const char *problem_of_config(const struct cluster_lite *lite,
                                      const struct hm_host_config *config)
 {
@@ -151,7 +152,7 @@ static void check_lease(const struct cluster_lite *lite, const struct cluster_no
     }
 }
 
-/* Is everything that is known of it, anywhere, as it is? */
+/* Checks that every ready node has the actual state of the lite host. */
 static void check_lite(const struct cluster_lite *lite)
 {
     struct cluster *cluster = lite->cluster;
@@ -159,7 +160,7 @@ static void check_lite(const struct cluster_lite *lite)
         struct cluster_node *node = &cluster->nodes[i];
         const char *problem = NULL;
         if (!node->runs || !hm_node_is_ready(node->node)) {
-            continue; /* looked at elsewhere */
+            continue; /* other checks cover this node */
         }
         if (node->node->is_control) {
             problem = problem_of_view(lite, hm_node_view(node->node));
@@ -176,7 +177,7 @@ static void check_lite(const struct cluster_lite *lite)
     }
 }
 
-/* ---- when ---- */
+/* ---- scheduling of the checks ---- */
 
 static void look_again(void *context, uint64_t changes, struct hm_bytes bytes)
 {
@@ -187,7 +188,7 @@ static void look_again(void *context, uint64_t changes, struct hm_bytes bytes)
     }
 }
 
-/* Somebody who heard it repeats its last word to everybody: it is no sign of life. */
+/* Replays the lite host's last datagram to all nodes. The replay must not renew the lease. */
 static void repeat(struct cluster_lite *lite)
 {
     struct cluster *cluster = lite->cluster;
@@ -197,7 +198,8 @@ static void repeat(struct cluster_lite *lite)
     }
 }
 
-/* Over and over, from its end until all are to know of that. */
+/* Replays the datagram periodically, from the host's death until all nodes must have removed the
+ * host. */
 static void repeat_often(void *context, uint64_t changes, struct hm_bytes bytes)
 {
     (void)bytes;
@@ -228,12 +230,12 @@ void lite_look_later(struct cluster_lite *lite)
     hm_ms at = world->now + (lite->runs ? KNOWN_MS : gone_after(lite));
     hm_ms settled = lite->cluster->until + SETTLED_MS;
     sim_after(world, (at > settled ? at : settled) - world->now, look, lite, lite->changes);
-    if (!lite->runs && world->now > lite->cluster->until + SETTLED_MS) { /* it was heard */
+    if (!lite->runs && world->now > lite->cluster->until + SETTLED_MS) { /* no datagram was lost */
         sim_after(world, lite->interval_ms, repeat_often, lite, lite->changes);
     }
 }
 
-/* ---- what moves when a keeper comes or goes ---- */
+/* ---- leases that move when a keeper joins or leaves ---- */
 
 static void note_keepers(struct cluster *cluster, size_t slot)
 {
@@ -243,7 +245,7 @@ static void note_keepers(struct cluster *cluster, size_t slot)
     }
 }
 
-/* Those of the one that came or went, and no others. */
+/* Checks that leases moved only to the keeper that joined, or from the keeper that left. */
 static void check_moved(void *context, uint64_t came, struct hm_bytes bytes)
 {
     (void)bytes;
@@ -287,7 +289,8 @@ static void go(void *context, uint64_t slot, struct hm_bytes bytes)
     sim_after(&cluster->world, MOVED_MS, check_moved, cluster, false);
 }
 
-/* Whom the log has let go stays away until it starts again, unless the removal brake has it. */
+/* Checks that a removed lite host stays removed until it restarts, unless the removal brake holds
+ * it. */
 static void watch_gone(struct cluster_lite *lite, const struct hm_view *view)
 {
     struct hm_lite known;
@@ -304,7 +307,7 @@ static void watch_gone(struct cluster_lite *lite, const struct hm_view *view)
     }
 }
 
-/* Whatever happens to keepers, nobody stops to serve what lives. */
+/* Checks periodically that live lite hosts stay in service while keepers join and leave. */
 static void watch(void *context, uint64_t number, struct hm_bytes bytes)
 {
     (void)bytes;

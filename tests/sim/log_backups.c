@@ -10,7 +10,7 @@
 #define EVERY_MAX_MS 3000u
 #define CLUSTER      1u
 
-/* A replica of nobody takes over what is in it. */
+/* Installs the backup's state in a scratch replica, and checks the result. */
 static enum hm_status check_state(const struct group_node *node, const struct hm_backup_log *log,
                                   struct hm_bytes state)
 {
@@ -33,7 +33,7 @@ static enum hm_status check_state(const struct group_node *node, const struct hm
     return status;
 }
 
-/* The file with the whole state of one log. */
+/* Writes a backup file with the complete state of one log. */
 static void write_file(const struct hm_log_snapshot *snapshot, uint64_t index, struct hm_buf *out)
 {
     struct hm_log_name name = {0, hm_name_of("events")};
@@ -56,7 +56,7 @@ static void write_file(const struct hm_log_snapshot *snapshot, uint64_t index, s
     }
 }
 
-/* False: the file is as it was written. */
+/* Randomly corrupts or truncates the file. Returns false if the file is unchanged. */
 static bool damage(struct sim_world *world, struct hm_buf *file)
 {
     size_t at = (size_t)sim_between(world, 0, file->size - 1);
@@ -67,7 +67,7 @@ static bool damage(struct sim_world *world, struct hm_buf *file)
     case 1:
         file->size = at;
         return true;
-    case 2: /* somewhere in its last block */
+    case 2: /* truncate within the final checksum */
         file->size -= (size_t)sim_between(world, 1, HM_BACKUP_SUM_BYTES);
         return true;
     default:

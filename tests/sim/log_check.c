@@ -65,7 +65,7 @@ void check_entries(struct group_node *node, const struct hm_replica *replica)
 void check_kept(struct group_node *node)
 {
     if (hm_raft_snapshot_index(node->raft) > node->machine.applied) {
-        return; /* a snapshot takes the place of all of it */
+        return; /* a pending snapshot will replace the state */
     }
     check_entries(node, hm_participant_replica(node->log));
 }
@@ -141,7 +141,8 @@ void check_note_promise(struct group_node *node)
     const struct hm_raft *raft = node->raft;
     struct group_promise promise = {.index = raft->durable_index};
     if (node->begun && raft->durable_number == 0) {
-        node->promise = (struct group_promise){0}; /* it is written behind what it began with */
+        /* The state that it started from is not durable yet. */
+        node->promise = (struct group_promise){0};
         return;
     }
     if (!raft_log_term(&raft->log, promise.index, &promise.index_term)) {
@@ -172,8 +173,8 @@ void check_promise(struct group_node *node)
     }
 }
 
-/* A segment is made, or gets the name of the next, when the one before it has begun for good: else
- * a power cut leaves one that nobody can read between two. */
+/* Checks that a segment is created or renamed only after the start of the previous segment is
+ * durable. Otherwise a power cut could leave an unreadable segment between two valid segments. */
 void check_segments(struct group_node *node, const struct hm_journal_batch *batch)
 {
     for (size_t i = 0; i < batch->count; i++) {

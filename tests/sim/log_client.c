@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define READ_CALL UINT64_MAX /* of the read at the end */
+#define READ_CALL UINT64_MAX /* call number of the final read */
 
 static void ask(struct cluster_writer *writer);
 
@@ -31,7 +31,7 @@ static struct hm_bytes value_of(const struct cluster_writer *writer, uint64_t se
     return hm_bytes_of_text(text);
 }
 
-/* To any node; one that does not run, or is paused, is a question without an answer. */
+/* Sends the writer's next request to a random node. A stopped or paused node does not respond. */
 static void ask(struct cluster_writer *writer)
 {
     struct cluster *cluster = writer->cluster;
@@ -58,7 +58,8 @@ static void ask(struct cluster_writer *writer)
     }
 }
 
-/* Those who do not know yet that they are left behind promise what nobody keeps. */
+/* Returns true if the queried node is in the current generation. Acknowledgments from an old
+ * generation may be lost. */
 static bool is_kept(const struct cluster_writer *writer)
 {
     return hm_node_generation(writer->requested->node) == writer->cluster->generation;
@@ -131,7 +132,7 @@ void writers_start(struct cluster *cluster)
         writer->number = i;
         writer->log = hm_name_of(i ? "b" : "a");
         writer->seq = 1;
-        /* A UUID of version 7, of the moment that its clock shows. */
+        /* The session ID is a version 7 UUID with the current wall clock time. */
         for (size_t at = 0; at < 6; at++) {
             writer->session.bytes[at] =
                 (uint8_t)((CLUSTER_WALL_START_MS + world->now) >> (40 - 8 * at));
@@ -141,11 +142,11 @@ void writers_start(struct cluster *cluster)
     }
 }
 
-/* ---- what a copy holds ---- */
+/* ---- the content of a replica ---- */
 
-/* Each once, in the order of their seqs and none left out, and what was acknowledged at its index.
- * When a majority was lost with some of them, one of which a survivor still had the request may
- * come behind a later one. */
+/* Checks that each entry appears once, in seq order and without gaps, and that acknowledged entries
+ * have their index. After the loss of a majority, a lost entry that a survivor resubmits may follow
+ * a later entry. */
 static void check_page(struct cluster_writer *writer, const struct cluster_node *node,
                        const struct hm_log_page *page)
 {
@@ -248,9 +249,9 @@ void writers_lose(struct cluster *cluster)
 void writers_check_end(struct cluster *cluster)
 {
     for (size_t i = 0; i < WRITERS; i++) {
-        cluster->writers[i].attempt++; /* nothing more is asked */
+        cluster->writers[i].attempt++; /* cancels pending retries */
     }
-    /* The last entry may have been acknowledged just now, before all copies heard that it is. */
+    /* The last entry may have just been acknowledged, so let the commit reach all replicas. */
     cluster_run(cluster, cluster->world.now + 1000);
     for (size_t i = 0; i < WRITERS; i++) {
         struct cluster_writer *writer = &cluster->writers[i];

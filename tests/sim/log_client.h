@@ -1,5 +1,5 @@
 /* A client of named logs in a simulated cluster: creates a log, appends entries on any node,
- * retries until each is answered, and checks the log. */
+ * retries each append until it gets a response, and checks the log. */
 #pragma once
 
 #include "core/base/ids.h"

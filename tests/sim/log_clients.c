@@ -1,12 +1,15 @@
-/* Clients of a replicated log, which append and read with one open request each, and retry until it
- * is answered; and an administrator, who changes the voters. */
+/* Clients of a replicated log, and an administrator who changes the voters. Each client has one
+ * append or read in flight, and retries until it gets a response. */
 #include "core/base/memory.h"
 #include "tests/sim/replicated_log.h"
 
 #include <string.h>
 
-#define LAST_WISH_MS 8000 /* after the healing; then nothing is asked for, so that all agree */
-#define HEALED_MS    1000 /* after it, what is acknowledged shows that the log is well again */
+#define LAST_WISH_MS                                                             \
+    8000 /* requests stop this long after the faults, so that all nodes converge \
+          */
+/* An acknowledgment this long after the faults proves that the log has recovered. */
+#define HEALED_MS 1000
 
 static void client_try(struct group_client *client);
 
@@ -31,7 +34,7 @@ static void client_next(void *context, uint64_t number, struct hm_bytes bytes)
     client_try(client);
 }
 
-/* The answer has come back: `bytes` is how long the list was. */
+/* Delivers a response to the client. `bytes` has the length of the list. */
 static void client_told(void *context, uint64_t op, struct hm_bytes bytes)
 {
     struct group_client *client = context;
@@ -69,13 +72,14 @@ static void answer(struct group_client *client, uint64_t op, uint64_t length)
                    client, op, hm_buf_view(&bytes));
 }
 
-/* Client in the upper byte, counted from 1, operation below. */
+/* Returns the request's token: the client number plus 1 in the top byte, and the operation
+ * below. */
 static uint64_t token_of(const struct group_client *client)
 {
     return (uint64_t)(client->number + 1) << 56 | client->op;
 }
 
-/* Its session has been forgotten: whether this append was made before, nobody can tell. */
+/* Abandons an append whose session has expired. It is unknown whether the append was applied. */
 static void give_up(void *context, uint64_t op, struct hm_bytes bytes)
 {
     struct group_client *client = context;
@@ -104,10 +108,10 @@ void client_answered(struct group_node *node, uint64_t token, const struct hm_ou
         return;
     }
     if (outcome->status != HM_OK || op != client->op) {
-        return; /* it asks again, or has been told by another */
+        return; /* the client retries, or already has a response */
     }
     if (client->reads) {
-        check_kept(node); /* the list may be read from its oldest entry on */
+        check_kept(node); /* all retained entries must be readable */
     } else {
         check_told(node, client, outcome->index);
     }
@@ -130,7 +134,7 @@ static void propose(struct group_client *client, struct group_node *node)
     }
 }
 
-/* The request has come to the node that the client takes for the leader. */
+/* Delivers the request to the node that the client considers the leader. */
 static void client_at_node(void *context, uint64_t attempt, struct hm_bytes bytes)
 {
     (void)bytes;
@@ -168,7 +172,7 @@ static void client_try(struct group_client *client)
     if (node->runs) {
         struct hm_id id = hm_raft_leader(node->raft);
         const struct group_node *leader = group_find(group, &id);
-        /* Usually the hint is followed; others must cope with being asked. */
+        /* The client usually follows the leader hint, but followers must handle requests too. */
         if (leader && sim_chance(&group->world, 900)) {
             client->target = leader->slot;
         }
@@ -207,9 +211,9 @@ static void change(struct group *group, struct group_node *leader, struct group_
     hm_ms now = group_now(leader);
     enum hm_status status;
     const char *what;
-    /* Grows whenever it can; without churn it only grows. */
+    /* Adds and promotes nodes whenever possible. Voters are removed only with `churn`. */
     if (!voter && hm_raft_last_index(node->raft)) {
-        return; /* removed before: it comes back under a new id */
+        return; /* a removed node must return with a new ID */
     }
     if (!voter) {
         what = "add";

@@ -33,7 +33,7 @@ static int print_usage(void)
     return 2;
 }
 
-/* Processes share the totals; `stop` is set by the first that finds a violation. */
+/* Memory that the worker processes share. The first worker to find a violation sets `stop`. */
 struct shared {
     volatile bool stop;
     struct sim_totals totals[JOBS_MAX];

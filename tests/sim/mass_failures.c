@@ -5,14 +5,14 @@
 
 #include <string.h>
 
-#define FIRST_MS    12000u /* all are in */
-#define KILLS_MS    1500u  /* from the first to the last that falls */
-#define SEEN_MS     5000u  /* from then until all know, */
-#define ELECTION_MS 4000u  /* later, when the leader falls, too */
-#define BACK_MS     1000u  /* then some come back, within so long; */
-#define KNOWN_MS    4000u  /* and that is known */
-#define GAP_MS      6500u  /* of three that fall one by one: never three within ten seconds */
-#define OVER_MS     4000u  /* beyond the end of the brake */
+#define FIRST_MS    12000u /* time for all nodes to join */
+#define KILLS_MS    1500u  /* from the first failure to the last */
+#define SEEN_MS     5000u  /* time for all nodes to learn of the failures */
+#define ELECTION_MS 4000u  /* extra time if the leader fails too */
+#define BACK_MS     1000u  /* period in which some hosts restart */
+#define KNOWN_MS    4000u  /* time for all nodes to learn of the restarts */
+#define GAP_MS      6500u  /* between single failures, so that three never occur within 10 s */
+#define OVER_MS     4000u  /* extra time after the brake expires */
 #define WATCH_MS    200u
 
 _Static_assert(KILLS_MS + SEEN_MS + ELECTION_MS + BACK_MS + KNOWN_MS < ACCIDENT_BRAKE_MIN_MS,
@@ -24,7 +24,7 @@ const char *accident_service(size_t number)
     return names[number];
 }
 
-/* ---- the places that hosts have ---- */
+/* ---- the slots of the hosts ---- */
 
 static struct accident_host *place(struct cluster *cluster, size_t slot)
 {
@@ -60,7 +60,7 @@ static const char *name_at(struct cluster *cluster, size_t slot)
     return lite ? lite->name.text : cluster->nodes[slot].config.name.text;
 }
 
-/* ---- what a node has of one ---- */
+/* ---- a node's view of one host ---- */
 
 static const char *problem_of_view(struct cluster *cluster, size_t slot, const struct hm_view *view)
 {
@@ -99,7 +99,7 @@ static const char *problem_of_catalog(struct cluster *cluster, size_t slot,
                                                  : NULL;
 }
 
-/* All nodes that run have what is to be expected of all hosts. */
+/* Checks that every running control node and consumer has the expected state of every host. */
 static void check_all(struct cluster *cluster, const char *when)
 {
     struct sim_world *world = &cluster->world;
@@ -118,7 +118,7 @@ static void check_all(struct cluster *cluster, const char *when)
     }
 }
 
-/* ---- one accident ---- */
+/* ---- one mass failure ---- */
 
 static void start_round(void *context, uint64_t number, struct hm_bytes bytes);
 
@@ -150,7 +150,7 @@ static void come_back(void *context, uint64_t slot, struct hm_bytes bytes)
     place(cluster, (size_t)slot)->away = false;
 }
 
-/* Those of the fallen that are to come back now, or all. */
+/* Restarts the failed hosts that have `comes_back` set, or all failed hosts. */
 static void bring_back(struct cluster *cluster, bool all)
 {
     for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
@@ -190,7 +190,8 @@ static void all_is_seen(void *context, uint64_t number, struct hm_bytes bytes)
     bring_back(cluster, false);
 }
 
-/* Three hosts or more, and more than half of a service that it has. */
+/* Computes which hosts the brake must hold. It holds a host if at least three hosts fail, including
+ * more than half of the instances of one of that host's services. */
 static void expect(struct cluster *cluster, bool together)
 {
     size_t falling = 0;
@@ -217,7 +218,7 @@ static void expect(struct cluster *cluster, bool together)
     }
 }
 
-/* Some at once, more or fewer; the leader with them now and then. */
+/* Kills a random share of the hosts together, and sometimes the leader too. */
 static hm_ms fall_together(struct cluster *cluster)
 {
     struct sim_world *world = &cluster->world;
@@ -274,9 +275,9 @@ static void start_round(void *context, uint64_t number, struct hm_bytes bytes)
     sim_after(world, seen + cluster->brake_ms + OVER_MS, round_is_over, cluster, number - 1);
 }
 
-/* ---- all the time ---- */
+/* ---- continuous checks ---- */
 
-/* Nobody who lives is removed; not for what was said of it when it was dead, either. */
+/* Checks that a live host is never removed, not even because of reports from before its restart. */
 static void check_member(struct cluster *cluster, size_t slot, const struct hm_view *view)
 {
     struct accident_host *host = place(cluster, slot);
@@ -288,8 +289,8 @@ static void check_member(struct cluster *cluster, size_t slot, const struct hm_v
     host->member = member && !host->away;
 }
 
-/* Nothing is held for longer than it was said at first, nor said for longer than the brake holds.
- */
+/* Checks periodically that the brake never extends a host's deadline, and that no deadline exceeds
+ * the brake's duration. */
 static void watch(void *context, uint64_t number, struct hm_bytes bytes)
 {
     (void)bytes;
@@ -324,7 +325,7 @@ void accidents_check_view(struct cluster_node *node, const struct hm_view *view)
     struct hm_name scope = hm_name_of(HM_SCOPE_HOSTS);
     struct hm_id id = {{0}};
     struct hm_braked braked;
-    size_t expected = view->members.count; /* at most one each, and: */
+    size_t expected = view->members.count; /* at most one config per host */
     size_t count = 0;
     struct hm_name name = {0};
     for (struct hm_lite lite; hm_view_next_lite(view, &name, &lite);) {

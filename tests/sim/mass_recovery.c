@@ -1,8 +1,8 @@
-/* Recovery of the control plane with hundreds of hosts. Either two of three control nodes are lost,
- * and the third one continues alone; or all three, and a new one starts from a backup. The network
- * is reliable. After the recovery no live host may be removed, or be missing in DNS, and all hosts
- * must follow within seconds; also those of the previous release, which only learn of the new
- * generation by refusals. */
+/* Simulates the recovery of the control plane with hundreds of hosts, on a reliable network. Either
+ * two of three control nodes are lost and the third continues alone, or all three are lost and a
+ * new node starts from a backup. After the recovery, no live host may be removed or be missing from
+ * DNS. All hosts must adopt the new generation within seconds, including hosts of the previous
+ * release, which learn of it only from refusals. */
 #include "tests/sim/mass_recovery.h"
 
 #include "core/base/assert.h"
@@ -25,33 +25,33 @@
 #define FIRST_HOST   4u /* after the control nodes and the consumer */
 #define WALL_MS      1700000000000u
 #define STREAM_MS    2u
-#define CONNECT_MS   2000u /* to a machine that is silent */
+#define CONNECT_MS   2000u /* connection timeout for an unresponsive machine */
 #define LOOK_MS      20u
 #define IN_MS        20000u
 #define FOLLOW_MS    5000u
-#define SETTLE_MS    25000u /* who died meanwhile is removed by then */
-#define LATE_HOSTS   8u     /* that start after the backup, if there is one */
-#define HEADER_BYTES 9u     /* the mark of the sender, whether it is brief */
+#define SETTLE_MS    25000u /* hosts that died during the outage are removed by then */
+#define LATE_HOSTS   8u     /* hosts that start after the backup, if there is one */
+#define HEADER_BYTES 9u     /* the sender's mark and the brief flag */
 
 struct crowd_node {
     struct crowd *crowd;
     uint32_t slot;
     bool runs;
-    bool silent; /* while it does not run: its machine, too */
+    bool silent; /* while the node is down, its machine does not respond either */
     struct hm_node *node;
     struct hm_node_config config;
     const struct hm_module *modules[1];
     struct sim_disk disk;
     hm_ms wake_at;
     uint64_t mark;
-    uint64_t *heard; /* by slot: the mark of its last datagram in full */
+    uint64_t *heard; /* by slot: the mark of the last full datagram from that node */
 };
 
 struct crowd {
     struct sim_world world;
     struct crowd_node *nodes;
     uint32_t count;
-    struct hm_buf reply; /* the last one over a control connection */
+    struct hm_buf reply; /* the last response on a control connection */
     uint64_t messages;
 };
 
@@ -103,7 +103,7 @@ static uint32_t slot_of(const struct hm_addr *addr)
 
 static void pump(struct crowd_node *node);
 
-/* `number` has the sender, and whether it came over a stream. */
+/* Delivers a payload. `number` is the sender's slot times 2, plus 1 for a stream. */
 static void deliver(void *context, uint64_t number, struct hm_bytes bytes)
 {
     struct crowd_node *node = context;
@@ -268,7 +268,7 @@ static void configure(struct crowd *crowd, uint32_t slot, bool old)
     sim_disk_init(&node->disk, &crowd->world, disk_done, node);
 }
 
-/* ---- what is looked at ---- */
+/* ---- checks ---- */
 
 static void count_one(void *context, const struct hm_catalog_instance *instance)
 {
@@ -293,7 +293,8 @@ static uint32_t count_living(const struct crowd *crowd)
     return living;
 }
 
-/* Hosts that are members to this control node and, if that is asked for, live. */
+/* Counts the hosts that are members in this control node's view. With `living`, counts only running
+ * hosts. */
 static uint32_t count_members(const struct crowd *crowd, uint32_t control, bool living)
 {
     uint32_t count = 0;
@@ -324,7 +325,8 @@ static void run_until(struct crowd *crowd, hm_ms until)
 static void begin(struct crowd *crowd)
 {
     struct sim_world *world = &crowd->world;
-    /* As long as there are some, the founder's level is theirs: it was upgraded before them. */
+    /* The share of hosts that run the previous release. If there are any, the control nodes start
+     * with the same feature level. */
     uint32_t old_permille = (uint32_t)sim_between(world, 0, 2) * 500;
     for (uint32_t i = 0; i < crowd->count; i++) {
         configure(crowd, i, i < CONTROLS ? old_permille > 0 : sim_chance(world, old_permille));
@@ -353,7 +355,8 @@ static void command(struct crowd_node *node, const struct hm_message *message)
     pump(node);
 }
 
-/* Refused until it has noticed that the others are gone. */
+/* Repeats the recover command, which is refused until the node notices that it has lost its
+ * quorum. */
 static void recover(struct crowd_node *node)
 {
     struct sim_world *world = &node->crowd->world;
@@ -379,7 +382,7 @@ static bool ask_piece(void *context, const struct hm_backup_query *query, struct
     return reply->size > 0;
 }
 
-/* Hosts that the backup does not know come in meanwhile. */
+/* Starts hosts that join after the backup was taken. */
 static void add_hosts(struct crowd *crowd, uint32_t count)
 {
     for (uint32_t i = crowd->count - LATE_HOSTS; i < crowd->count - LATE_HOSTS + count; i++) {
@@ -403,7 +406,7 @@ static void restore(struct crowd_node *node, struct hm_bytes file)
     }
 }
 
-/* Looks at the hosts again and again, while they follow and after. */
+/* Checks the hosts periodically, during and after their change to the new generation. */
 static void watch(struct crowd *crowd, uint32_t survivor, bool restores)
 {
     struct sim_world *world = &crowd->world;
@@ -416,7 +419,7 @@ static void watch(struct crowd *crowd, uint32_t survivor, bool restores)
         uint32_t in = count_members(crowd, survivor, true);
         uint32_t served = count_served(crowd);
         uint32_t follow = count_followers(crowd, generation);
-        /* Who is not in the backup has to come in anew; but it stays served meanwhile. */
+        /* Hosts that are not in the backup must rejoin, but must stay in service meanwhile. */
         uint32_t least = restores && !followed ? 0 : living;
         if (in < least || served < living) {
             sim_fail(world, "%u of %u hosts that live are members, %u are served", in, living,

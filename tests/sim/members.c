@@ -1,7 +1,8 @@
-/* Simulates the membership of many small clusters, without other parts of a node: nodes join,
- * leave, crash, stall and lose their connection, epochs change, and datagrams are lost or arrive in
- * a later epoch. At every step each slice must match the rings at its position, and contain
- * committed members only. At the end all live nodes must be members, and know their whole slice. */
+/* Simulates the membership of many small clusters, without the other subsystems of a node. Nodes
+ * join, leave, crash, stall and lose their connection, epochs change, and datagrams are lost or
+ * arrive in a later epoch. At every step, each partial view must match the rings at its position
+ * and contain only committed members. At the end, all live nodes must be members with complete
+ * partial views. */
 #include "tests/sim/members.h"
 
 #include "tests/sim/scale.h"
@@ -13,9 +14,9 @@
 
 struct story {
     struct scale scale;
-    uint32_t next; /* who has not come yet */
+    uint32_t next; /* the next node to join */
     uint32_t raised;
-    uint32_t deaf; /* hears nothing, 0: nobody */
+    uint32_t deaf; /* the node that receives nothing; 0: none */
     const char *wrong;
 };
 
@@ -29,7 +30,7 @@ static uint32_t pick(struct scale *scale)
     return (uint32_t)hm_random_between(&scale->random, SCALE_CONTROLS, scale->count - 1);
 }
 
-/* Looks at every node; true when all who live are members and whole. */
+/* Checks every node. Returns true if all live nodes are members with complete partial views. */
 static bool check(struct story *story)
 {
     const struct scale *scale = &story->scale;
@@ -59,11 +60,12 @@ static bool check(struct story *story)
     return whole && view->total == living;
 }
 
-/* For a while one node hears nothing, and finds all whom it watches gone. */
+/* Drops all input of `node`, which then suspects all its neighbors, and reconnects the previous
+ * such node. With 0, only reconnects. */
 static void deafen(struct story *story, uint32_t node)
 {
     if (story->deaf) {
-        story->scale.nodes[story->deaf].in_permille = 1; /* its removal may be under way */
+        story->scale.nodes[story->deaf].in_permille = 1; /* may still be removed */
     }
     if (node) {
         story->scale.nodes[node].in_permille = 1000;
@@ -71,7 +73,7 @@ static void deafen(struct story *story, uint32_t node)
     story->deaf = node;
 }
 
-/* One thing happens. */
+/* Applies one random event to the cluster. */
 static void turn(struct story *story)
 {
     struct scale *scale = &story->scale;
@@ -117,7 +119,7 @@ static void turn(struct story *story)
     }
 }
 
-/* Whom it is about, when in the end not all is as it should be. */
+/* Prints the nodes whose final state is wrong. */
 static void tell_missing(const struct scale *scale)
 {
     const struct hm_view *view = hm_state_view(scale->state);

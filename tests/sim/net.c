@@ -7,7 +7,7 @@
 #define CONNECT_TIMEOUT_MS 2000u
 #define STREAM_TIMEOUT_MS  5000u
 #define RESEND_MS          100u
-#define IDLE_MS            4000u /* a daemon's is longer, so are its days */
+#define IDLE_MS            4000u /* shorter than in the daemon, because runs are short */
 #define HOLD_AFTER_MS      1000u
 #define HOLD_AGAIN_MIN_MS  50u
 #define HOLD_AGAIN_MAX_MS  1000u
@@ -59,7 +59,7 @@ static uint64_t pair_of(size_t from, size_t to)
     return (uint64_t)from << 8 | to;
 }
 
-/* Where somebody leads what one node sends to another. */
+/* Returns the node that actually receives messages from `from` to `to`, after any redirection. */
 static size_t end_of(const struct sim_net *net, size_t from, size_t to)
 {
     return net->led[from][to] ? net->led[from][to] - 1 : to;
@@ -93,7 +93,7 @@ void sim_net_datagram(struct sim_net *net, size_t from, size_t to, struct hm_byt
     int copies = sim_chance(net->world, net->twice_permille) ? 2 : 1;
     net->doubled += copies == 2;
     for (int i = 0; i < copies; i++) {
-        /* Now and then one takes long, and is overtaken. */
+        /* An occasional long delay reorders datagrams. */
         hm_ms delay = draw_delay(net) * (sim_chance(net->world, 20) ? 20 : 1);
         sim_after_with(net->world, delay, arrive, net, pair_of(from, to), hm_bytes_copy(bytes));
     }
@@ -101,19 +101,19 @@ void sim_net_datagram(struct sim_net *net, size_t from, size_t to, struct hm_byt
 
 /* ---- streams ---- */
 
-/* What happens to a stream after a while. */
+/* The scheduled events of a stream. */
 enum step {
-    DELIVER,      /* its first message has arrived */
-    CLOSE_IDLE,   /* perhaps nothing went over it for a long time */
-    CONNECTED,    /* the other end has answered, if it could */
-    CONNECT_HELD, /* one that is held is opened */
-    RESET,        /* the other end had died */
+    DELIVER,      /* the oldest queued message arrives */
+    CLOSE_IDLE,   /* close the stream if it is idle */
+    CONNECTED,    /* the connection attempt completes */
+    CONNECT_HELD, /* open a held stream */
+    RESET,        /* the connection is reset */
     STEPS
 };
 
 static void on_step(void *context, uint64_t number, struct hm_bytes bytes);
 
-/* It is void when the stream is closed until then. */
+/* Schedules a step. The step is canceled if the stream closes first. */
 static void step_after(struct sim_net *net, hm_ms delay, enum step step, size_t from, size_t to)
 {
     uint64_t generation = net->streams[from][to].generation;
@@ -200,7 +200,7 @@ static void connected(struct sim_net *net, size_t from, size_t to)
     }
     stream->end = end_of(net, from, to);
     if (!net->hooks->runs(net->context, from) || !net->hooks->runs(net->context, stream->end)) {
-        close_stream(net, from, to, HM_UNREACHABLE); /* refused, or nobody asks any more */
+        close_stream(net, from, to, HM_UNREACHABLE); /* one of the ends is not running */
         return;
     }
     uint64_t generation = stream->generation;
@@ -298,7 +298,7 @@ void sim_net_died(struct sim_net *net, size_t node, bool machine)
         drop_queue(out);
         struct sim_stream *in = &net->streams[peer][node];
         if (peer != node && in->state == SIM_OPEN) {
-            /* A machine that is gone answers nothing; one that is back resets. */
+            /* A dead machine does not respond. It resets the connection after its reboot. */
             hm_ms delay = machine ? sim_between(net->world, 1000, 3000) : draw_delay(net);
             drop_queue(in);
             step_after(net, delay, RESET, peer, node);
@@ -306,7 +306,7 @@ void sim_net_died(struct sim_net *net, size_t node, bool machine)
     }
 }
 
-/* Whoever leads a connection breaks it first, and again when it is done. */
+/* Resets an open stream, as happens when a redirection starts or ends. */
 static void break_stream(struct sim_net *net, size_t from, size_t to)
 {
     if (net->streams[from][to].state == SIM_OPEN) {

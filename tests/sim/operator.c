@@ -13,7 +13,7 @@
 
 #define CONNECTION 60u
 #define LOOK_MS    400u
-/* Looks at a survivor that cannot go on, until the others are brought back. */
+/* Number of failed recovery attempts after which the other control nodes are restarted. */
 #define PATIENCE      20u
 #define BACK_AFTER_MS 6000u
 
@@ -41,7 +41,7 @@ static void come_back(void *context, uint64_t slot, struct hm_bytes bytes)
     }
 }
 
-/* All control nodes but one go at once and stay away. */
+/* Kills all control nodes except one, and keeps them down. */
 static void lose(void *context, uint64_t number, struct hm_bytes bytes)
 {
     (void)number;
@@ -75,7 +75,7 @@ void operator_begin_generation(struct cluster *cluster, uint64_t generation, uin
     cluster->leader_count = 0;
 }
 
-/* False: it cannot, not yet or not at all. */
+/* Tries to recover the survivor. Returns false if the recovery is not possible now. */
 static bool recover(struct cluster *cluster)
 {
     struct cluster_node *node = &cluster->nodes[cluster->survivor];
@@ -108,15 +108,15 @@ static void bring_back(struct cluster *cluster)
     }
 }
 
-/* Those who came back together, and found a quorum before they heard of the recovery, are not
- * fenced, but say that there is one. */
+/* Returns true if the node needs `control rejoin`. Old control nodes that formed a quorum before
+ * they learned of the recovery are not fenced, but report the recovery. */
 static bool has_to_rejoin(const struct hm_node *node)
 {
     return hm_node_is_fenced(node) || hm_recovery_claim(node);
 }
 
-/* Goes on until the survivor leads the new generation; a power cut may take a recovery back that
- * was not on the disk yet. */
+/* Polls until the survivor leads the new generation. A power cut can undo a recovery that was not
+ * yet durable. */
 static void look(void *context, uint64_t number, struct hm_bytes bytes)
 {
     (void)number;
@@ -129,7 +129,7 @@ static void look(void *context, uint64_t number, struct hm_bytes bytes)
         bring_back(cluster);
     }
     if (cluster->recoveries == 0 && ++cluster->looks == PATIENCE) {
-        bring_back(cluster); /* it had never been in, or its disk fails: as if nothing had been */
+        bring_back(cluster); /* the survivor never joined, or its disk fails */
         return;
     }
     for (size_t i = 0; i < cluster->control_count && cluster->recoveries; i++) {
@@ -230,7 +230,7 @@ void operator_start_keys(struct cluster *cluster)
     sim_after(&cluster->world, 0, look_at_keys, cluster, 0);
 }
 
-/* ---- what is looked at ---- */
+/* ---- checks ---- */
 
 void operator_check(struct cluster_node *node)
 {

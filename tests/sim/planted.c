@@ -1,5 +1,5 @@
-/* Runs the simulator with bugs that are planted in the engines and the node on purpose
- * (planted.txt): each must be found. */
+/* Runs the simulator with the deliberate bugs of planted.txt. The simulator must detect each
+ * bug. */
 #include "tests/sim/plant.h"
 #include "tests/sim/run.h"
 #include "tests/unit/engine/raft_cluster.h"
@@ -15,8 +15,8 @@
 
 const char *hm_planted_bug;
 
-/* Raft engines alone, without a journal or clients, step by step: what they promise is compared
- * with what is on their disks. */
+/* Runs Raft engines without a journal or clients, and checks after each step that everything they
+ * acknowledge is on their disks. */
 static bool run_engines(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct cluster_totals counted = {0};
@@ -38,8 +38,8 @@ static const struct sim_kind *kind_of(const char *name)
     return kind ? kind : sim_scenario_find(name);
 }
 
-/* In a child, which notes the seed it tries: a planted bug may also break an assertion, which is
- * finding it, too. */
+/* Searches for the bug in a child process, which stores its current seed in `seed`. A failed
+ * assertion also counts as a detection. */
 static bool find(const char *bug, const struct sim_kind *kind, uint64_t seeds,
                  volatile uint64_t *seed)
 {

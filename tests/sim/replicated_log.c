@@ -29,7 +29,7 @@ hm_ms group_now(const struct group_node *node)
     return node->clock_then + passed * node->clock_permille / 1000;
 }
 
-/* World's time from now until the node's clock shows `at`. */
+/* Returns the simulated time that passes until the node's clock shows `at`. */
 static hm_ms until(const struct group_node *node, hm_ms at)
 {
     hm_ms now = group_now(node);
@@ -78,14 +78,15 @@ struct hm_id group_session(size_t client, uint64_t opened_ms)
     return id;
 }
 
-/* Nothing keeps log time within the hour after which sessions are forgotten. */
+/* Rejects entries of expired sessions. Log time can jump by more than the session lifetime of one
+ * hour. */
 static enum hm_status machine_admit(void *context, const struct hm_log_entry *entry)
 {
     (void)context;
     return hm_plant("expired_session_is_new") ? HM_OK : hm_list_machine.admit(NULL, entry);
 }
 
-/* Some weight, so that a snapshot takes several chunks now and then. */
+/* Returns the number of padding bytes in a snapshot, so that some snapshots need several chunks. */
 static size_t weight_of(const struct machine *machine)
 {
     return (size_t)(machine->length % 7) * 30000;
@@ -95,7 +96,7 @@ static void put_weight(struct hm_buf *out, size_t from, size_t to)
 {
     uint8_t *room = hm_buf_extend(out, to - from);
     memset(room, 0, to - from);
-    for (size_t i = from; i < to; i += WEIGHT_STEP) { /* pieces begin at one */
+    for (size_t i = from; i < to; i += WEIGHT_STEP) { /* pieces start at multiples of the step */
         room[i - from] = (uint8_t)(i / WEIGHT_STEP);
     }
 }
@@ -139,7 +140,7 @@ static bool machine_more(void *context, struct hm_buf *out)
     return to < weight;
 }
 
-/* Is every part of it at its place? */
+/* Returns true if every marker of the padding is at the correct offset. */
 static bool is_whole(struct hm_bytes weight)
 {
     size_t at = 0;
@@ -165,7 +166,7 @@ static enum hm_status machine_get(void *context, struct hm_bytes state)
     return is_whole(hm_get_bytes(&in, hm_reader_left(&in))) ? HM_OK : HM_BAD_BYTES;
 }
 
-/* The sessions below see to it that nothing comes twice. */
+/* Applies an append. The session layer must have filtered out duplicates. */
 static void machine_append(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)
 {
     struct group_node *node = context;
@@ -237,7 +238,7 @@ static void send(struct group_node *node, const struct hm_log_effect *effect)
     if (!to || to == node) {
         return;
     }
-    /* First who sends and who is meant: a slot may have a new life when it arrives. */
+    /* Prefix the IDs of the sender and the receiver: a slot may have a new ID at delivery. */
     struct hm_buf bytes = {0};
     struct hm_id id = group_peer(node).id;
     hm_buf_append(&bytes, id.bytes, sizeof id.bytes);
@@ -251,7 +252,7 @@ static void send(struct group_node *node, const struct hm_log_effect *effect)
     hm_buf_fini(&bytes);
 }
 
-/* Could its old id still come back to the voters? */
+/* Returns true if this old ID could still become a voter again. */
 static bool is_remembered(struct group *group, const struct hm_id *id)
 {
     for (size_t i = 0; i < group->options.nodes; i++) {
@@ -412,7 +413,7 @@ void group_pump(struct group_node *node)
     }
 }
 
-/* ---- what comes in, put off while the node is paused ---- */
+/* ---- input, deferred while the node is paused ---- */
 
 static void retry_disk(void *context, uint64_t starts, struct hm_bytes bytes)
 {
@@ -453,7 +454,8 @@ static void side_done(struct group_node *node, enum hm_status status)
     group_pump(node);
 }
 
-/* `number` is twice what `starts` was, and one more for what is done beside the journal. */
+/* Handles a disk completion. `number` is twice the node's `starts`, plus 1 for a write outside the
+ * journal. */
 static void disk_done(void *context, uint64_t number, enum hm_status status)
 {
     struct group_node *node = context;
@@ -564,7 +566,7 @@ static void refused(void *context, size_t from, size_t to)
 static const struct sim_net_hooks net_hooks = {runs,      receive,     receive,
                                                stream_up, stream_down, refused};
 
-/* ---- lives ---- */
+/* ---- starts and crashes ---- */
 
 void group_crash(struct group *group, size_t slot, bool power)
 {
@@ -634,8 +636,7 @@ static void open_log(struct group_node *node)
     hm_buf_fini(&report);
 }
 
-/* Its participant ends, once or more, and another goes on from it; process and disk notice nothing.
- */
+/* Closes and resumes the node's participant one to three times, without restarting the process. */
 static void reopen(struct group_node *node)
 {
     struct sim_world *world = &node->group->world;
@@ -647,7 +648,7 @@ static void reopen(struct group_node *node)
         if (status == HM_OK) {
             status = hm_logs_resume(node->logs, group_now(node), &config);
         }
-        if (status == HM_NOT_FOUND) { /* it had heard of nobody yet */
+        if (status == HM_NOT_FOUND) { /* the log had no state to resume */
             status = hm_logs_open(node->logs, group_now(node), &config) ? HM_OK : HM_FULL;
         }
         if (status != HM_OK) {
@@ -742,7 +743,7 @@ static void fault_clock_rate(void *context, size_t slot, uint32_t permille)
     node->clock_set = group->world.now;
     node->clock_permille = permille;
     if (node->runs && node->paused_until <= group->world.now) {
-        node->wake_at = HM_NEVER; /* that wake-up would come early or late */
+        node->wake_at = HM_NEVER; /* the old wake-up time is now wrong */
         group_pump(node);
     }
 }

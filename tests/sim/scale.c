@@ -12,30 +12,32 @@
 #include <stdio.h>
 #include <string.h>
 
-#define COMMIT_MS       5u
-#define DATAGRAM_EXTRA  (28u + HM_SEAL_FULL_EXTRA + HM_SEAL_WHO_BYTES) /* IP and UDP on top */
+#define COMMIT_MS 5u
+/* 28: the IP and UDP headers. */
+#define DATAGRAM_EXTRA  (28u + HM_SEAL_FULL_EXTRA + HM_SEAL_WHO_BYTES)
 #define BRIEF_EXTRA     (28u + HM_SEAL_BRIEF_BYTES + HM_SEAL_TAG_BYTES)
 #define FRESH_MS        500u
-#define BEGUN_MS        1200u /* and an interval: still less than SCALE_MOMENTS */
+#define BEGUN_MS        1200u /* this plus one probe interval must be below SCALE_MOMENTS */
 #define REPORT_AGAIN_MS 1000u
 #define BATCH_MAX       1024u
-#define LEAP_EVENTS     1000u /* as a node has it; it holds as many */
+#define LEAP_EVENTS     1000u /* the number of events that a real node retains */
 
 enum { WAKE, MESSAGE, REFUSAL, COMMIT, DIGEST };
 
-/* Due at the moment that it is filed under. */
+/* A scheduled event. Its bucket in the timing wheel determines when it fires. */
 struct scale_event {
     struct scale_event *next;
     uint32_t to;
     uint32_t from;
     uint32_t size;
     uint8_t kind;
-    uint8_t bytes[]; /* a message; of a commit the request */
+    uint8_t bytes[]; /* the message, or the request of a COMMIT */
 };
 
-/* ---- who is who ---- */
+/* ---- node identities ---- */
 
-/* The number stands in the id, whose other bytes are random, so that rings are. */
+/* Returns a node's ID, which starts with its number. The other bytes are random, so the ring order
+ * is random. */
 static struct hm_id id_of(uint32_t number)
 {
     struct hm_random random;
@@ -96,14 +98,14 @@ size_t scale_heap_bytes(void)
 
 /* ---- events ---- */
 
-/* Returns when it is due. */
+/* Schedules an event, and returns the time at which it fires. */
 static hm_ms file_event(struct scale *scale, hm_ms delay, uint8_t kind, uint32_t to, uint32_t from,
                         struct hm_bytes bytes)
 {
     struct scale_event *event =
         hm_resize(NULL, 1, offsetof(struct scale_event, bytes) + bytes.size);
     delay = delay ? delay : 1;
-    delay = delay < SCALE_MOMENTS ? delay : SCALE_MOMENTS - 1; /* a wake may come too early */
+    delay = delay < SCALE_MOMENTS ? delay : SCALE_MOMENTS - 1; /* a WAKE may fire early */
     event->next = NULL;
     event->to = to;
     event->from = from;
@@ -142,7 +144,7 @@ static void send(struct scale *scale, uint32_t from, const struct hm_peer *to, b
     }
     const struct scale_node *target = &scale->nodes[number];
     uint32_t out = scale->nodes[from].out_permille;
-    /* A stream repeats what is lost, unless nothing comes through. */
+    /* A stream retransmits, so it loses a message only at a loss rate of 100 %. */
     bool lost = stream ? out == 1000 || target->in_permille == 1000
                        : hm_random_chance(&scale->random, out) ||
                              hm_random_chance(&scale->random, target->in_permille) ||
@@ -156,7 +158,7 @@ static void send(struct scale *scale, uint32_t from, const struct hm_peer *to, b
 
 /* ---- a node ---- */
 
-/* An earlier one that is filed already is void then. */
+/* Schedules the node's wake-up, which supersedes any wake-up that is already scheduled. */
 static void file_wake(struct scale *scale, uint32_t number)
 {
     struct scale_node *node = &scale->nodes[number];
@@ -199,7 +201,7 @@ static void want_fresh(struct scale *scale, uint32_t number)
 
 static void begin_join(struct scale *scale, uint32_t number);
 
-/* A stream that loses half of what it sends does not come about in time. */
+/* A node that loses half of its packets cannot establish a stream in time. */
 static bool can_join(const struct scale_node *node)
 {
     return node->in_permille < 500 && node->out_permille < 500;
@@ -218,7 +220,7 @@ static void on_event(struct scale *scale, uint32_t number, const struct hm_event
     } else if (news->kind == HM_MSG_member_left || news->kind == HM_MSG_member_failed) {
         changed = hm_partial_view_leave(&node->slice, scale->now, &news->about.id);
         if (number_of(&news->about.id) == number && can_join(node)) {
-            begin_join(scale, number); /* wrongly removed: it comes back by itself */
+            begin_join(scale, number); /* wrongly removed, so the node rejoins */
         }
     }
     changed = hm_partial_view_reach(&node->slice, scale->now, event->members_position) || changed;
@@ -248,8 +250,8 @@ static void report(struct scale *scale, uint32_t number, const struct hm_id *tar
     to_control(scale, number, &message);
 }
 
-/* As a node does from time to time: reports that still hold are said again, and one that is cut
- * off asks the control plane how far the others are. */
+/* Periodically repeats the failure reports that still apply, like a real node. An isolated node
+ * also queries the control plane for the current position. */
 static void repeat_reports(struct scale *scale, uint32_t number)
 {
     struct scale_node *node = &scale->nodes[number];
@@ -271,7 +273,7 @@ static void repeat_reports(struct scale *scale, uint32_t number)
     }
 }
 
-/* It runs, has never stood still, and loses nothing. */
+/* Returns true if the node is running, was never paused, and loses no packets. */
 static bool is_healthy(const struct scale_node *node)
 {
     return !node->dead && !node->in_permille && !node->out_permille && !node->paused_until;
@@ -378,7 +380,7 @@ static void drain(struct scale *scale, uint32_t number)
 static void wake(struct scale *scale, uint32_t number)
 {
     struct scale_node *node = &scale->nodes[number];
-    if (scale->now < node->wake_at) { /* it lay further ahead than events are filed */
+    if (scale->now < node->wake_at) { /* the deadline was beyond the range of the timing wheel */
         file_wake(scale, number);
         return;
     }
@@ -408,7 +410,7 @@ static void propose(struct scale *scale, const struct hm_message *request)
     hm_buf_fini(&body);
 }
 
-/* What was decided becomes events, which the control nodes publish. */
+/* Applies a request. The control nodes publish the resulting events. */
 static void commit(struct scale *scale, struct hm_bytes request)
 {
     struct hm_outcome outcome;
@@ -465,7 +467,7 @@ static void let_in(struct scale *scale)
                    batch[i], 0, (struct hm_bytes){0});
     }
     if (scale->waiting_count) {
-        scale->flush_at = scale->now + COMMIT_MS; /* the rest goes as another entry */
+        scale->flush_at = scale->now + COMMIT_MS; /* the rest goes into the next entry */
     }
 }
 
@@ -485,7 +487,7 @@ void scale_join(struct scale *scale, uint32_t node)
     begin_join(scale, node);
 }
 
-/* The digest, to a joiner or to one who has lost its way. */
+/* Sends the digest to a joining node, or to a node that requested a fresh partial view. */
 static void digest(struct scale *scale, uint32_t number)
 {
     struct scale_node *node = &scale->nodes[number];
@@ -506,7 +508,7 @@ static void digest(struct scale *scale, uint32_t number)
         if (can_join(node)) {
             begin_join(scale, number);
         } else {
-            want_fresh(scale, number); /* its stream does not come about: it tries again */
+            want_fresh(scale, number); /* the stream failed, so the node retries */
         }
         return;
     }
@@ -725,7 +727,7 @@ void scale_run(struct scale *scale, hm_ms until)
         scale->last[moment] = NULL;
         while (event) {
             struct scale_event *next = event->next;
-            if (next) { /* with many nodes neither is in a cache */
+            if (next) { /* prefetch: large clusters exceed the CPU cache */
                 __builtin_prefetch(&scale->nodes[next->to].dead);
                 __builtin_prefetch(next->next);
             }
@@ -736,7 +738,7 @@ void scale_run(struct scale *scale, hm_ms until)
     }
 }
 
-/* ---- lives ---- */
+/* ---- joins, leaves and crashes ---- */
 
 void scale_kill(struct scale *scale, uint32_t node, bool refuses)
 {
@@ -785,7 +787,7 @@ void scale_send_stale(struct scale *scale, uint32_t to, uint32_t about)
 
 void scale_emit(struct scale *scale)
 {
-    /* A restart elsewhere: everybody hears of it, no ring changes. */
+    /* Simulates a node's restart: all nodes receive the event, but no ring changes. */
     struct hm_label role;
     struct hm_joiner joiner = {.member = member_of(scale->count - 1, &role)};
     joiner.member.boot = 2 + scale->now;
@@ -863,7 +865,7 @@ void scale_init(struct scale *scale, uint64_t seed, uint32_t count, uint32_t in)
         if (i < SCALE_CONTROLS) {
             hm_feed_start(&node->feed, place);
         }
-        if (i < in) { /* they have not all begun at once: probes come at any time */
+        if (i < in) { /* stagger the starts, so that probes are spread over time */
             scale->now = 1 + hm_random_below(&scale->random, BEGUN_MS);
             digest(scale, i);
             scale->now = 1;

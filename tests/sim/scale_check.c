@@ -1,4 +1,4 @@
-/* Checks the invariants of all slices. */
+/* Checks the invariants of all partial views. */
 #include "tests/sim/scale.h"
 
 bool scale_seems_whole(const struct scale *scale)

@@ -1,4 +1,5 @@
-/* Applies events to a hundred thousand nodes. */
+/* Decodes each committed event once for up to 100,000 nodes, and detects events that were never
+ * committed. */
 #include "tests/sim/scale.h"
 
 static struct scale_news read_news(const struct hm_event *event)
@@ -30,7 +31,7 @@ const struct scale_news *scale_news_of(struct scale *scale, const struct hm_even
         !hm_bytes_equal(committed->body, event->body)) {
         scale->wrong = "a node acted on an event that was never committed";
         *news = read_news(event);
-        news->index = 0; /* for nobody else */
+        news->index = 0; /* do not reuse this cache entry */
     } else if (news->index != event->index) {
         *news = read_news(event);
     }

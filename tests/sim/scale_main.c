@@ -1,5 +1,5 @@
-/* scale: experiments with up to 100,000 nodes. Each prints lines `name value`, and fails if a value
- * is worse than required. */
+/* scale: runs experiments with up to 100,000 nodes. Each experiment prints lines of the form `name
+ * value`, and fails if a value misses its limit. */
 #include "tests/sim/scale.h"
 
 #include "core/base/memory.h"
@@ -15,9 +15,9 @@ const char *hm_planted_bug;
 #endif
 
 #define SETTLE_MS 10000u
-#define WHOLE_MS  5000u /* after most of the nodes died */
-#define KILLED    20u   /* one after the other: their mean is exact to 4 % */
-#define EVENTS    50u   /* of each kind */
+#define WHOLE_MS  5000u /* time to complete the partial views after most nodes died */
+#define KILLED    20u   /* nodes killed in turn; gives a mean within 4 % */
+#define EVENTS    50u   /* events measured per condition */
 
 static int broken;
 
@@ -34,7 +34,8 @@ static void expect(bool good, const char *what)
     }
 }
 
-/* Every slice is what the rings of its position give; returns how many of the living are whole. */
+/* Checks every partial view against the rings at its position. Returns the share of live nodes
+ * whose view is complete. */
 static double check_slices(const struct scale *scale)
 {
     size_t living = 0;
@@ -60,12 +61,13 @@ static uint32_t pick_living(struct scale *scale)
     return node;
 }
 
-/* ---- how it grows ---- */
+/* ---- scaling ---- */
 
 static hm_ms silence(struct scale *scale, hm_ms *worst)
 {
     hm_ms sum = 0;
-    unsigned turns = scale->count < 4 * KILLED ? scale->count / 4 : KILLED; /* most live on */
+    /* Most nodes stay alive. */
+    unsigned turns = scale->count < 4 * KILLED ? scale->count / 4 : KILLED;
     for (unsigned i = 0; i < turns; i++) {
         uint32_t node = pick_living(scale);
         hm_ms since = scale->now;
@@ -102,7 +104,7 @@ static void event_to_all(struct scale *scale)
     expect(got == living, "an event did not reach everybody within a second");
 }
 
-/* Links that bring only repeats go quiet. */
+/* Emits a few events, so that the broadcast tree prunes the links that deliver only duplicates. */
 static void grow_tree(struct scale *scale)
 {
     for (unsigned i = 0; i < 8; i++) {
@@ -111,7 +113,7 @@ static void grow_tree(struct scale *scale)
     }
 }
 
-/* `line_ms`: how long the way there and back takes at most, and at least half of that. */
+/* Measures the costs at one cluster size. Round trips take between `line_ms` / 2 and `line_ms`. */
 static int law(uint32_t count, uint64_t seed, hm_ms line_ms)
 {
     struct scale scale;
@@ -143,9 +145,10 @@ static int law(uint32_t count, uint64_t seed, hm_ms line_ms)
     return broken;
 }
 
-/* ---- what goes wrong ---- */
+/* ---- failures ---- */
 
-/* 1 % hear nothing (say nothing) by turns, or lose four fifths both ways: these go, nobody else. */
+/* 1 % of the nodes intermittently lose all packets in one direction (`flips`), or lose 80 % in both
+ * directions. Only these nodes may be removed. */
 static int loss(uint32_t count, uint64_t seed, bool flips)
 {
     struct scale scale;
@@ -178,7 +181,7 @@ static int loss(uint32_t count, uint64_t seed, bool flips)
     expect(scale.totals.healthy_removed == 0, "a healthy node was removed");
     expect(flips || left == 0, "a sick node was not removed");
     expect(scale.totals.removed == (flips ? 3 : 1) * sick, "others than the sick were removed");
-    /* One a turn. Of ten thousand who lose much, it takes long to be sure of a few. */
+    /* One batch per turn. In large clusters, a few lossy nodes take longer to confirm. */
     expect(scale.totals.fail_batches <= (flips || count <= 3000 ? 3 : 5), "in too many batches");
     check_slices(&scale);
     hm_free(ids);
@@ -186,7 +189,7 @@ static int loss(uint32_t count, uint64_t seed, bool flips)
     return broken;
 }
 
-/* Of the living, how many know the feed so far. */
+/* Returns the share of live nodes that have reached this feed position. */
 static double share_at(const struct scale *scale, uint64_t position)
 {
     size_t living = 0;
@@ -199,7 +202,7 @@ static double share_at(const struct scale *scale, uint64_t position)
     return living ? (double)there / (double)living : 1;
 }
 
-/* So many of a hundred die at once, the control plane not. */
+/* Kills `percent` of the nodes at once, except control nodes. */
 static int massacre(uint32_t count, uint64_t seed, uint32_t percent)
 {
     struct scale scale;
@@ -245,7 +248,7 @@ static int massacre(uint32_t count, uint64_t seed, uint32_t percent)
     return broken;
 }
 
-/* Milliseconds from the commit until all who live know one more event. */
+/* Emits an event, and returns the milliseconds from its commit until all live nodes have it. */
 static double event_takes(struct scale *scale)
 {
     uint64_t next = hm_state_view(scale->state)->members_position + 1;
@@ -258,12 +261,12 @@ static double event_takes(struct scale *scale)
         scale_run(scale, scale->now + 1);
     }
     hm_ms took = scale->now - since;
-    scale_run(scale, since + 500); /* what comes late, and who tells of it */
+    scale_run(scale, since + 500); /* let late messages arrive */
     return (double)took;
 }
 
-/* How an event travels: when nothing is wrong, past a node that has just died, and when one of a
- * hundred datagrams is lost. */
+/* Measures event propagation without faults, past a node that has just died, and with 1 % datagram
+ * loss. */
 static int events(uint32_t count, uint64_t seed)
 {
     struct scale scale;
@@ -290,7 +293,7 @@ static int events(uint32_t count, uint64_t seed)
         double took = event_takes(&scale);
         past += took / deaths;
         worst = took > worst ? took : worst;
-        scale_run(&scale, scale.now + 2500); /* until it is removed */
+        scale_run(&scale, scale.now + 2500); /* until the dead node is removed */
     }
     print("copies_a_node", copies);
     print("to_all_ms", calm);
@@ -304,8 +307,8 @@ static int events(uint32_t count, uint64_t seed)
     return broken;
 }
 
-/* A third of the nodes stand still again and again, as in Lifeguard's experiment with intervals.
- * Who does so for longer than it takes to be sure may go; nobody pays for the stalls of others. */
+/* A third of the nodes stall repeatedly, as in Lifeguard's interval experiment. A node that stalls
+ * beyond the suspicion timeout may be removed, but a healthy node may not. */
 static int stalls(uint32_t count, uint64_t seed, hm_ms duration, bool may_go)
 {
     struct scale scale;
@@ -329,7 +332,7 @@ static int stalls(uint32_t count, uint64_t seed, hm_ms duration, bool may_go)
     return broken;
 }
 
-/* All come within a second. */
+/* All nodes join within one second. */
 static int bootstrap(uint32_t count, uint64_t seed)
 {
     struct scale scale;
@@ -357,7 +360,7 @@ static int bootstrap(uint32_t count, uint64_t seed)
     return broken;
 }
 
-/* They come and go, and every slice is right at every moment. */
+/* Nodes join and leave, and every partial view must be correct at all times. */
 static int churn(uint32_t count, uint64_t seed)
 {
     struct scale scale;

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define BY_HAND 3u /* the client in whose name the scenario appends */
+#define BY_HAND 3u /* the client number for the scenario's own appends */
 #define SLOW_MS 5000u
 
-/* What a scenario needs in order to show anything. */
+/* Fails the run if a precondition of the scenario does not hold. */
 static void need(struct group *group, bool there, const char *what)
 {
     if (!there) {
@@ -23,7 +23,7 @@ static void run_for(struct group *group, hm_ms time)
     group_run(group, group->world.now + time);
 }
 
-/* Only the nodes of the set (a bit each) hear each other. */
+/* Cuts all links except those between the nodes in the bit mask `set`. */
 static void connect_only(struct group *group, unsigned set)
 {
     for (size_t a = 0; a < group->options.nodes; a++) {
@@ -38,7 +38,7 @@ static unsigned bit(const struct group_node *node)
     return 1u << node->slot;
 }
 
-/* The node that leads next in a term above that one. The run stands where it has just begun to. */
+/* Runs until a node becomes the leader in a term greater than `above`, and returns that node. */
 static struct group_node *next_leader(struct group *group, uint64_t above)
 {
     hm_ms end = group->world.now + 10000;
@@ -62,7 +62,7 @@ static void append(struct group_node *node, uint64_t seq)
     group_pump(node);
 }
 
-/* A calm group of voters; the leader, or NULL. */
+/* Starts a group of voters without faults. Returns the leader, or NULL. */
 static struct group_node *begin(struct group *group, uint64_t seed, bool loud, size_t nodes)
 {
     group_init(group, seed, loud);
@@ -83,7 +83,7 @@ static struct group_node *begin(struct group *group, uint64_t seed, bool loud, s
     return group->world.failed ? NULL : leader;
 }
 
-/* Everything is whole again, clients go on, all agree in the end. */
+/* Heals all faults, lets the clients run, and checks that all nodes agree. */
 static bool finish(struct group *group, char why[256])
 {
     if (!group->world.failed) {
@@ -111,7 +111,7 @@ static bool finish(struct group *group, char why[256])
 /* Raft paper, figure 8: an entry of an older term on a majority of the disks is not committed. */
 static void figure_8(struct group *group, struct group_node *a)
 {
-    /* a: the leader brings an entry to one other. */
+    /* a: the leader replicates an entry to one follower. */
     struct group_node *b = &group->nodes[a->slot == 0];
     uint64_t before = hm_raft_last_index(a->raft);
     connect_only(group, bit(a) | bit(b));
@@ -119,7 +119,8 @@ static void figure_8(struct group *group, struct group_node *a)
     run_for(group, 60);
     need(group, hm_raft_last_index(b->raft) == before + 1, "b has the entry");
 
-    /* b: another, elected by the rest, has an entry in its place, and falls silent with it. */
+    /* b: the other nodes elect a leader, which writes another entry at that index and is cut
+     * off. */
     group_crash(group, a->slot, false);
     connect_only(group, ~(bit(a) | bit(b)));
     struct group_node *e = next_leader(group, hm_raft_term(b->raft));
@@ -136,8 +137,8 @@ static void figure_8(struct group *group, struct group_node *a)
     need(group, hm_raft_last_index(e->raft) == before + 1, "e has another entry");
     group_crash(group, e->slot, false);
 
-    /* c: of those with the first entry one leads again and brings it to a third disk; its own entry
-     * is on two, as the second disk is slow now. */
+    /* c: a node with the first entry becomes the leader and replicates it to a third disk. The
+     * leader's own entry reaches only two disks, because one disk is now slow. */
     size_t third = 0;
     while (third == a->slot || third == b->slot || third == e->slot) {
         third++;
@@ -157,7 +158,8 @@ static void figure_8(struct group *group, struct group_node *a)
     run_for(group, 400);
     need(group, hm_raft_last_index(c->raft) == before + 2, "c has both entries");
 
-    /* d: they fall, the slow disk without the newer entry; e wins and replaces the first. */
+    /* d: these nodes crash, and the slow disk loses the newer entry. Node e wins the election and
+     * overwrites the first entry. */
     sim_disk_lose(&b->disk);
     group_crash(group, a->slot, true);
     group_crash(group, b->slot, true);
@@ -176,7 +178,7 @@ static void figure_8(struct group *group, struct group_node *a)
          "e's entry took the place");
 }
 
-/* An entry counts where it is on the disk: neither a leader nor a follower counts before. */
+/* Neither a leader nor a follower may count toward a quorum before the entry is on its disk. */
 static void unpersisted(struct group *group, struct group_node *a)
 {
     for (uint64_t round = 1; round <= 2 && a; round++) {
@@ -192,7 +194,8 @@ static void unpersisted(struct group *group, struct group_node *a)
         if (a->machine.last_seq[BY_HAND] == round) {
             sim_fail(&group->world, "an entry on one disk of three was committed");
         }
-        /* Whoever had it on the disk is away; the others elect, and may not know of it. */
+        /* The node with the durable entry goes down. The others elect a leader that may lack the
+         * entry. */
         group_crash(group, slow->slot, true);
         slow->disk.latency_min = slow->disk.latency_max = 0;
         group_boot(group, slow->slot);
@@ -209,7 +212,8 @@ static void unpersisted(struct group *group, struct group_node *a)
     }
 }
 
-/* Raft paper, 5.4.1: what a leader wrote that nobody heard makes its log longer, not newer. */
+/* Raft paper, 5.4.1: a leader's unreplicated entries make its log longer, but not more up to
+ * date. */
 static void longer_log(struct group *group, struct group_node *a)
 {
     connect_only(group, ~bit(a));
@@ -262,9 +266,9 @@ static void restart(struct group *group, size_t slot)
     group_boot(group, slot);
 }
 
-/* While clients append, the disk of a node is copied, and the node set back to that copy later:
- * after more starts of it or none, beside the same leader or another. As soon as it is whole any
- * other node may fall. */
+/* While clients append, takes a snapshot of a node's disk and later rolls the disk back. The node
+ * may restart and the leader may change in between. Once the node has caught up, any other node may
+ * fail. */
 static void set_back(struct group *group, struct group_node *a)
 {
     static struct sim_image image;
@@ -303,7 +307,7 @@ static void set_back(struct group *group, struct group_node *a)
     sim_image_fini(&image);
 }
 
-/* A leader whose disk fills gives way; with space again it catches up. */
+/* A leader with a full disk steps down, and catches up when space is available again. */
 static void full_disk(struct group *group, struct group_node *a)
 {
     group->client_count = 2;
@@ -331,8 +335,8 @@ static void full_disk(struct group *group, struct group_node *a)
     a->disk.full = false;
 }
 
-/* Somebody without the key leads what one node says to a second to the third, which lacks what
- * those two have committed: votes for the second must not make the third the leader. */
+/* An attacker without keys redirects one node's messages for a second node to a third node, which
+ * lacks committed entries. Votes for the second node must not elect the third. */
 static void relayed(struct group *group, struct group_node *a)
 {
     for (uint64_t round = 1; round <= 12 && a && !group->world.failed; round++) {

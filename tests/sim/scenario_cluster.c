@@ -20,8 +20,8 @@ static uint64_t cluster_of(const struct cluster_node *node)
     return node->runs ? hm_node_view(node->node)->cluster : 0;
 }
 
-/* The founder loses its whole data directory and is started again: it must not found a second
- * cluster beside the one that lives, and gets in as a new node. */
+/* The node that bootstrapped the cluster loses its data directory and restarts. It must join as a
+ * new node, and must not bootstrap a second cluster. */
 static void wipe(struct cluster *cluster)
 {
     struct cluster_node *first_member = &cluster->nodes[0];
@@ -67,7 +67,7 @@ static void settle(void)
 {
     cluster_run(&cluster, cluster.world.now + 10000);
     if (!cluster.world.failed) {
-        cluster_check_end(&cluster); /* all are in */
+        cluster_check_end(&cluster); /* all nodes have joined */
     }
 }
 
@@ -94,8 +94,8 @@ bool scenario_wiped_bootstrap_node(uint64_t seed, bool loud, struct sim_totals *
 
 /* ---- a boot that is not durable ---- */
 
-/* Who asks by the control socket waits for the answer. True: it is OK, and `index` that of the
- * event. */
+/* Sends a command to the control socket and waits for the response. On success, returns true and
+ * sets `index` to the event's index. */
 static bool ask_for(struct cluster_node *node, const struct hm_message *command, uint64_t *index)
 {
     struct hm_arena arena = {0};
@@ -120,8 +120,9 @@ static void lose_power(size_t slot, bool full)
     cluster_run(&cluster, cluster.world.now + 3000);
 }
 
-/* A control node starts with a full disk, is asked for logs, and loses power. When it starts again,
- * under the boot that it could not write, what it asks for is not taken for those. */
+/* A control node starts with a full disk, receives requests to create logs, and loses power. It
+ * restarts with the boot number that it could not persist. Its new requests must not be mistaken
+ * for duplicates of the earlier requests. */
 bool scenario_boot_not_persisted(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct hm_message create = {.kind = HM_MSG_log_create};
@@ -157,8 +158,8 @@ bool scenario_boot_not_persisted(uint64_t seed, bool loud, struct sim_totals *to
 
 /* ---- an identity without the cluster ---- */
 
-/* A control node is let in and killed before its identity says in which cluster it is. Its log
- * has others who vote: it is not one that was founding, and asks to be let in again. */
+/* A control node is admitted, and killed before its identity file has the cluster ID. Its log has
+ * other voters, so the node must request admission again instead of resuming a bootstrap. */
 bool scenario_cluster_not_persisted(uint64_t seed, bool loud, struct sim_totals *totals,
                                     char why[256])
 {
@@ -190,12 +191,12 @@ bool scenario_cluster_not_persisted(uint64_t seed, bool loud, struct sim_totals 
     return finish(why);
 }
 
-/* ---- a keeper that fell with what it kept ---- */
+/* ---- a keeper that fails together with its lite host ---- */
 
 #define FALLS        4u
-#define RETENTION_MS 1000u /* a lite host that starts is kept within so long, */
-#define COMMIT_MS    8u    /* and committed so long after that, or almost; */
-#define FORGOTTEN_MS 8000u /* one that is gone is forgotten */
+#define RETENTION_MS 1000u /* time for a starting lite host to get a lease */
+#define COMMIT_MS    8u    /* approximate time to commit that lease */
+#define FORGOTTEN_MS 8000u /* time for a dead lite host to be removed */
 
 static size_t leader(void)
 {
@@ -213,9 +214,9 @@ static void fall_and_rise(size_t slot)
     cluster_boot(&cluster, slot);
 }
 
-/* A lite host starts anew, and dies just when it is kept; its keeper and the leader fall with it
- * and are back at once. What the keeper had asked for may be committed when it has taken over what
- * was committed before, or never. */
+/* A lite host restarts, and dies as soon as it has a lease. Its keeper and the leader crash with it
+ * and restart immediately. The keeper's request may be committed after the keeper has loaded the
+ * committed leases, or never. */
 static void fall_together(struct cluster_lite *lite)
 {
     struct sim_world *world = &cluster.world;
@@ -233,7 +234,7 @@ static void fall_together(struct cluster_lite *lite)
     cluster_run(&cluster, world->now + FORGOTTEN_MS);
 }
 
-/* It is looked at all the time whether the lite host is known when it lives, and only then. */
+/* Checks continuously that the cluster knows the lite host while it is running, and only then. */
 bool scenario_lease_holder_fails(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     (void)totals;
@@ -263,8 +264,8 @@ static void start_with(size_t slot, uint32_t feature)
     cluster_boot(&cluster, slot);
 }
 
-/* All control nodes have the level that the lowest member has, and decided alike on the way, which
- * cluster_check sees to. */
+/* Checks that all control nodes have the feature level `wanted`, the lowest level of any member.
+ * cluster_check verifies that their states agreed at every index. */
 static void check_level(uint32_t wanted)
 {
     for (size_t i = 0; i < cluster.control_count; i++) {
@@ -276,8 +277,7 @@ static void check_level(uint32_t wanted)
     }
 }
 
-/* A cluster of two releases is upgraded node by node; then a control node is started with the older
- * one again. */
+/* Upgrades a mixed cluster node by node, then restarts a control node with the older release. */
 bool scenario_two_releases(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     const uint32_t old = HM_FEATURE_LEVEL;
@@ -317,7 +317,7 @@ bool scenario_two_releases(uint64_t seed, bool loud, struct sim_totals *totals, 
 
 /* ---- a lost majority ---- */
 
-/* The survivor goes on: all that it had is there, in a new epoch, and the others follow it. */
+/* Recovers the survivor, and checks that it continues in a new epoch without losing events. */
 static void recover(size_t survivor)
 {
     struct cluster_node *node = &cluster.nodes[survivor];
@@ -334,7 +334,7 @@ static void recover(size_t survivor)
     }
 }
 
-/* Those outside the control plane are where the survivor is. */
+/* Checks that all nodes outside the control plane have the survivor's epoch. */
 static void check_followers(size_t survivor)
 {
     uint64_t epoch = hm_node_view(cluster.nodes[survivor].node)->epoch;
@@ -358,7 +358,8 @@ static void check_fenced(size_t survivor)
     }
 }
 
-/* With their disks, a quorum of the old generation, and at last without. */
+/* Restarts the lost control nodes, first with their old disks, as a quorum of the old generation,
+ * and finally without their old data. */
 static void bring_back(size_t survivor)
 {
     for (size_t i = 0; i < cluster.control_count && !cluster.world.failed; i++) {
@@ -380,7 +381,7 @@ static void bring_back(size_t survivor)
     }
     if (!cluster.world.failed) {
         cluster_run(&cluster, cluster.world.now + 1000);
-        check_fenced(survivor); /* over a restart, too */
+        check_fenced(survivor); /* fencing survives a restart */
     }
     for (size_t i = 0; i < cluster.control_count && !cluster.world.failed; i++) {
         if (i != survivor) {
@@ -397,7 +398,8 @@ static void bring_back(size_t survivor)
     }
 }
 
-/* Two of three are lost, the third is recovered; then the two come back. */
+/* Two of three control nodes are lost and the third is recovered. Then the two lost nodes
+ * return. */
 bool scenario_recovery(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     (void)totals;
@@ -421,7 +423,7 @@ bool scenario_recovery(uint64_t seed, bool loud, struct sim_totals *totals, char
 
 /* ---- all of the control plane is lost ---- */
 
-/* The next piece of a log, from the node that was asked first. */
+/* Requests the next piece of a log from the node in `context`. */
 static bool ask_piece(void *context, const struct hm_backup_query *query, struct hm_buf *reply)
 {
     struct cluster_node *node = context;
@@ -449,7 +451,7 @@ static void restore(struct cluster_node *node, struct hm_bytes file)
                              .feature = node->config.feature};
     struct sim_restored restored;
     if (sim_restore(&cluster.world, file, &self, &node->disk, &restored)) {
-        /* What lets it in is on the disk of the only voter: that is a commit. */
+        /* The node's admission is on the disk of the only voter, so it is committed. */
         cluster.joined[cluster.joined_count++] = self.id;
         cluster_boot(&cluster, node->slot);
         operator_begin_generation(&cluster, hm_node_generation(node->node), restored.index,
@@ -457,8 +459,8 @@ static void restore(struct cluster_node *node, struct hm_bytes file)
     }
 }
 
-/* A backup is made; things go on; all control nodes are lost, and the backup is restored on the
- * empty disk of one. Then the two others come back, a quorum of the old generation. */
+/* Takes a backup and continues. Then all control nodes are lost, and the backup is restored to the
+ * empty disk of one node. Finally the other two nodes return as a quorum of the old generation. */
 bool scenario_restore(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct hm_buf file = {0};
@@ -480,8 +482,7 @@ bool scenario_restore(uint64_t seed, bool loud, struct sim_totals *totals, char 
     }
     if (!cluster.world.failed) {
         cluster_run(&cluster, cluster.world.now + 1000);
-        /* Until its first entry is on disk the survivor knows the members as of the backup alone.
-         */
+        /* Until its first entry is on disk, the survivor has only the backup's member list. */
         struct sim_disk *disk = &cluster.nodes[survivor].disk;
         const struct sim_disk before = *disk;
         disk->latency_min = disk->latency_max = 300;

@@ -1,5 +1,4 @@
-/* Scenarios with control nodes that return: with an older copy of their disk, or after they were
- * replaced. */
+/* Scenarios with control nodes that return with a rolled-back disk, or after they were replaced. */
 #include "tests/node_inside.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/scenario.h"
@@ -9,7 +8,7 @@
 
 #define ROUNDS  3u
 #define STEP_MS 50u
-#define BACK_MS 8000u /* by then a node that came back is whole */
+#define BACK_MS 8000u /* time for a returning node to catch up */
 
 static struct cluster cluster;
 
@@ -54,7 +53,8 @@ static size_t leader(void)
     return CLUSTER_NODES_MAX;
 }
 
-/* What a control node is in the log, as the leader tells people. */
+/* Gets a control node's status and the number of voters from the leader. Returns false if there is
+ * no leader or the node is not listed. */
 static bool describe(size_t slot, struct hm_control_node *out, size_t *voting)
 {
     struct hm_arena arena = {0};
@@ -115,15 +115,15 @@ static void emit(const char *name)
     }
 }
 
-/* Starts again with a boot of its own, as a clock that goes on gives it. */
+/* Restarts a node with a new boot number, derived from the clock. */
 static void boot(size_t slot)
 {
     cluster.nodes[slot].config.boot_least = cluster.world.now;
     cluster_boot(&cluster, slot);
 }
 
-/* A control node is set back behind a start of its own or behind entries alone, and the leader
- * changes meanwhile or not. It soon recovers, and then any other node may fail. */
+/* A control node's disk is rolled back, with or without a restart or a leader change since the
+ * snapshot. The node must recover soon, and then any other node may fail. */
 bool scenario_node_rollback(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     static struct sim_image image;
@@ -154,7 +154,7 @@ bool scenario_node_rollback(uint64_t seed, bool loud, struct sim_totals *totals,
         sim_trace(world, "%s: set back", node->config.name.text);
         sim_disk_set_back(&node->disk, &image);
         boot(slot);
-        cluster_run(&cluster, world->now + 500); /* it is found out */
+        cluster_run(&cluster, world->now + 500); /* the rollback is detected */
         await(slot, true, 3, BACK_MS);
         if (!world->failed && !hm_id_equal(&id, &node->id)) {
             sim_fail(world, "%s has another id", node->config.name.text);
@@ -174,8 +174,8 @@ bool scenario_node_rollback(uint64_t seed, bool loud, struct sim_totals *totals,
     return finish(why);
 }
 
-/* A voter is killed, and others take its place and that of all whom it knew. When it starts again
- * it is a member and a learner soon. */
+/* A voter is killed, and other nodes replace it and all voters that it knew. After its restart, the
+ * node must soon be a member and a learner. */
 bool scenario_replaced(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct sim_world *world = &cluster.world;
@@ -215,8 +215,8 @@ static void boot_as(size_t slot, size_t like)
     boot(slot);
 }
 
-/* A voter is away until another node has its place, and has no role control when it starts again.
- * It finds out that nobody counts on it. */
+/* A voter is offline until it is replaced, and restarts without role control. It must detect that
+ * it is no longer a voter. */
 bool scenario_role_ends_offline(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct sim_world *world = &cluster.world;
@@ -244,7 +244,7 @@ bool scenario_role_ends_offline(uint64_t seed, bool loud, struct sim_totals *tot
     return finish(why);
 }
 
-/* Runs until one of two nodes takes no part in the log any more; returns that one. */
+/* Runs until one of the two nodes has been removed from the log, and returns its slot. */
 static size_t await_replaced(const size_t slots[2], hm_ms time)
 {
     struct sim_world *world = &cluster.world;
@@ -262,9 +262,9 @@ static size_t await_replaced(const size_t slots[2], hm_ms time)
     return slots[0];
 }
 
-/* Two of three voters give up role control at the same moment, and there is one other control node.
- * It takes the place of one of them, and the other goes on voting. When the first has the role
- * again, that one is free, too. */
+/* Two of three voters drop role control at the same time, with only one spare control node. The
+ * spare replaces one voter, and the other continues to vote. When the replaced node regains the
+ * role, the second voter is released too. */
 bool scenario_role_returns(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     struct sim_world *world = &cluster.world;
@@ -284,7 +284,7 @@ bool scenario_role_returns(uint64_t seed, bool loud, struct sim_totals *totals, 
     fall(slots[0]);
     fall(slots[1]);
     for (size_t i = 0; i < 2; i++) {
-        boot_as(slots[i], cluster.control_count); /* the first one without the role */
+        boot_as(slots[i], cluster.control_count); /* a node without role control */
     }
     size_t replaced = await_replaced(slots, 10000);
     emit("with one of them");

@@ -1,8 +1,10 @@
-/* Preloaded into a node (LD_PRELOAD), changes its clock by the number of seconds in the file
- * $HIVEMIND_CLOCK, which is read at each call; and its processors are as busy as the percentage in
- * $HIVEMIND_LOAD says. If a file $HIVEMIND_LATE exists, the process sees each event so many
- * milliseconds after it came, as if the machine had been paused just then. $HIVEMIND_SYNC names a
- * file with the seconds that fdatasync takes. */
+/* A library that is preloaded into a node (LD_PRELOAD) to fake its environment. Each variable is
+ * the path of a file with a number:
+ *
+ *  HIVEMIND_CLOCK  offset of the clock in seconds; read at each call
+ *  HIVEMIND_LOAD   CPU load in percent
+ *  HIVEMIND_LATE   delay of each event in milliseconds, as if the machine had been paused
+ *  HIVEMIND_SYNC   duration of fdatasync in seconds */
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -13,9 +15,9 @@
 #include <time.h>
 #include <unistd.h>
 
-static _Atomic long late_ms; /* of all events together */
+static _Atomic long late_ms; /* sum of all event delays */
 
-/* The number in the file that a variable names; 0: there is none. */
+/* Returns the number in the file whose path is in this environment variable, or 0. */
 static long number_in(const char *variable)
 {
     const char *path = getenv(variable);

@@ -1,6 +1,6 @@
-/* enroll NAME [--no-control | --other]: reads a join token from standard input, gets the cluster
- * key with it, and prints the answer of the cluster as JSON; with --other as another machine.
- * `hivemind join` would write it to files. */
+/* enroll NAME [--no-control | --other]: reads a join token from standard input, uses it to obtain
+ * the cluster key, and prints the cluster's response as JSON. `hivemind join` would write the
+ * response to files. With --other, enrolls as a different machine. */
 #include "modules/setup/enroll_client.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
-/* For test_forged_answers.py: a machine that was broken into gives answers that no honest node
- * gives. It is a middleware, which answers before the node's roles do; with -DNGINX it is role
- * nginx. */
+/* For test_forged_answers.py: a compromised node that sends responses that no honest node would
+ * send. The module is a middleware, which responds before the node's roles do. With -DNGINX it is
+ * role nginx. */
 #include "core/base/words.h"
 #include "core/wire/message.h"
 #include "dns_processor/wire/messages.h"
@@ -50,7 +50,7 @@ static void put_instances(struct hm_buf *out)
     hm_message_encode(out, &HM_MSG(instances_reply, .instances = &forged, .instances_count = 1));
 }
 
-/* A page of message dns_list, which says that there are more. */
+/* Appends a page of message dns_list that claims that more pages follow. */
 static void put_page(struct hm_buf *out)
 {
     hm_put_varint(out, 1000);
@@ -62,7 +62,8 @@ static void put_page(struct hm_buf *out)
     hm_put_u8(out, true);
 }
 
-/* One dataset with a wide name, and many replicas of which the first has a wide name, too. */
+/* Appends one dataset with a very long name and many replicas. The first replica also has a very
+ * long name. */
 static void put_datasets(struct hm_buf *out)
 {
     hm_buf_printf(out, "[{\"dataset\":\"%050000d\",\"replicas\":[{\"node\":\"%050000d\"}", 0, 0);

@@ -1,16 +1,16 @@
-/* Preloaded into a node, this remembers what a power cut would lose: beside the data directory
- * (HIVEMIND_POWER_DATA) lies another (HIVEMIND_POWER_LOST) with what was there before each write
- * and each change of the directory that no fsync has made safe. After the node was killed,
- * power.py takes back any part of that, as a disk without power might have.
+/* A library that is preloaded into a node to record what a power cut would lose. For each
+ * unsynced write or directory change in the data directory (HIVEMIND_POWER_DATA), it saves the
+ * previous content in a second directory (HIVEMIND_POWER_LOST). After the node is killed,
+ * power.py reverts any subset of these changes, as a power cut might.
  *
- * While there is a file lost/lies syncs do nothing and make nothing safe: a build without fsync.
+ * While the file lost/lies exists, syncs have no effect, as in a build without fsync.
  *
- * lost/dir          struct change, one after the other: what happened to the directory
- * lost/kept-N       a file that a change took away
- * lost/file-INODE   struct before + bytes, one after the other: what writes went over
+ * lost/dir          a sequence of struct change: the changes to the directory
+ * lost/kept-N       a file that a change removed or replaced
+ * lost/file-INODE   a sequence of struct before and its bytes: the overwritten data
  *
- * A record is whole before what it tells of happens; one that a kill has torn is of something that
- * did not happen. All calls are made under one lock. */
+ * Each record is written before its operation, so a torn record belongs to an operation that did
+ * not happen. All calls are made under one lock. */
 #undef _FILE_OFFSET_BITS
 #undef _FORTIFY_SOURCE
 #ifndef _GNU_SOURCE
@@ -38,7 +38,7 @@
 
 enum watched { NOTHING, DIRECTORY, REGULAR };
 
-/* `size` bytes of a file from `offset` on as they were, and how long it was. */
+/* An undo record: the previous `size` bytes at `offset`, and the previous size of the file. */
 struct before {
     uint32_t magic;
     uint32_t reserved;
@@ -52,7 +52,7 @@ enum change_kind { CREATED = 1, RENAMED = 2, REMOVED = 3, EXCHANGED = 4 };
 struct change {
     uint32_t magic;
     uint32_t kind;
-    uint64_t kept; /* number of the file that was there under `to`, or was removed; 0: none */
+    uint64_t kept; /* N of lost/kept-N, the replaced or removed file; 0: none */
     char from[NAME_BYTES];
     char to[NAME_BYTES];
 };
@@ -62,7 +62,7 @@ static uint8_t watched[FILES_MAX];
 static int lost = -1;
 static uint64_t kept_count;
 
-/* ---- what is written down ---- */
+/* ---- undo records ---- */
 
 __attribute__((noreturn)) static void give_up(const char *what)
 {
@@ -70,13 +70,14 @@ __attribute__((noreturn)) static void give_up(const char *what)
     abort();
 }
 
-/* False: there is no room, or none of it is watched. */
+/* Opens the directory for the undo records. Returns false if it is not configured or cannot be
+ * opened. */
 static bool begin(void)
 {
     const char *path = getenv("HIVEMIND_POWER_LOST");
     if (lost < 0 && path && getenv("HIVEMIND_POWER_DATA")) {
         lost = (int)syscall(SYS_openat, AT_FDCWD, path, O_RDONLY | O_DIRECTORY | O_CLOEXEC, 0);
-        /* Those of an earlier process of this node stay. */
+        /* Number files by the clock, so that the files of an earlier process are preserved. */
         struct timespec now;
         clock_gettime(CLOCK_REALTIME, &now);
         kept_count = (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
@@ -84,7 +85,7 @@ static bool begin(void)
     return lost >= 0;
 }
 
-/* One write, so that a kill tears nothing but the last record. */
+/* Appends a record with a single write, so that a kill can tear only the last record. */
 static bool put(const char *name, const void *head, size_t head_bytes, const void *data,
                 size_t data_bytes)
 {
@@ -128,7 +129,7 @@ static enum watched kind_of(int fd)
     return fd >= 0 && fd < FILES_MAX ? (enum watched)watched[fd] : NOTHING;
 }
 
-/* Remembers what lies in the sectors that a write of `size` at `offset` touches. */
+/* Saves the content of the sectors that a write of `size` bytes at `offset` touches. */
 static bool remember(int fd, uint64_t offset, uint64_t size)
 {
     struct stat now;
@@ -174,7 +175,7 @@ static void forget_file(uint64_t inode)
     syscall(SYS_unlinkat, lost, name, 0);
 }
 
-/* What was changed in the directory is safe: what it took away is gone for good. */
+/* Discards the directory's undo records and saved files, once its changes are durable. */
 static void forget_changes(void)
 {
     struct change change;
@@ -213,9 +214,9 @@ static bool note_change(int directory, enum change_kind kind, const char *from, 
     return put("dir", &change, sizeof change, NULL, 0);
 }
 
-/* ---- what is watched ---- */
+/* ---- tracked descriptors ---- */
 
-/* What `fd` is: the data directory, a file in it, or nothing of interest. */
+/* Classifies `fd` as the data directory, a file in it, or untracked. */
 static void look(int fd)
 {
     const char *data = getenv("HIVEMIND_POWER_DATA");
@@ -260,13 +261,13 @@ static int open_at(int directory, const char *name, int flags, mode_t mode)
     if (fd >= 0 && inside && !there) {
         struct stat now;
         if (fstat(fd, &now) == 0) {
-            forget_file((uint64_t)now.st_ino); /* of a file that had this number before */
+            forget_file((uint64_t)now.st_ino); /* the inode number may be reused */
         }
     }
     return fd;
 }
 
-/* ---- the calls, in place of the C library's ---- */
+/* ---- replacements for C library functions ---- */
 
 static bool enter(void)
 {
@@ -383,7 +384,7 @@ int renameat(int from_directory, const char *from, int to_directory, const char 
     return result;
 }
 
-/* Two files change places. */
+/* Handles RENAME_EXCHANGE, which swaps two files. */
 int renameat2(int from_directory, const char *from, int to_directory, const char *to,
               unsigned flags)
 {
@@ -408,7 +409,7 @@ int unlinkat(int directory, const char *name, int flags)
     return result;
 }
 
-/* The names that programs call which are built for files of any size. */
+/* Aliases for programs that are built with large file support. */
 #define SAME(type, name, of, ...) type name(__VA_ARGS__) __attribute__((alias(of)))
 SAME(int, openat64, "openat", int, const char *, int, ...);
 SAME(int, open64, "open", const char *, int, ...);

@@ -1,6 +1,6 @@
-/* For test_compromised_roles.py: the node of a machine that was broken into reads, writes and asks
- * what the test tells it by questions to role ROLE, which the compiler defines. The answer is that
- * of the write, or of the other DC. */
+/* For test_compromised_roles.py: a compromised node that reads, writes and sends requests as the
+ * test instructs. The test sends its instructions to role ROLE, which is defined at compile time.
+ * The response is the result of the write, or the other data center's response. */
 #include "core/base/words.h"
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/node_struct.h"
@@ -9,9 +9,10 @@
 #include <hivemind/codec.h>
 #include <hivemind/records.h>
 
-enum { WRITE = 101, READ, ASK_DC, WRITE_LONG, LIST, SEND }; /* the node guards lower numbers */
+/* The node restricts lower request numbers. */
+enum { WRITE = 101, READ, ASK_DC, WRITE_LONG, LIST, SEND };
 
-/* Submits the write with one more byte behind it. */
+/* Submits the write with one trailing byte. */
 static void write_long(struct hm_module_ctx *ctx, struct hm_change change)
 {
     struct hm_node *node = ctx->node;
@@ -25,8 +26,8 @@ static void write_long(struct hm_module_ctx *ctx, struct hm_change change)
     hm_calls_try_at(&node->calls, call, node->now);
 }
 
-/* Answers with the keys and values of a scope, each behind its size: 16 KiB of each, and 512 KiB in
- * all. */
+/* Responds with the size-prefixed keys and values of a scope. Values are truncated to 16 KiB, and
+ * the listing stops at 512 KiB. */
 static void list_scope(struct hm_module_ctx *ctx, uint64_t token, const char *scope)
 {
     HM_LOCAL(hm_buf, all);
@@ -53,7 +54,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
     (void)hm_text_line(&rest, &first);
     (void)hm_text_line(&rest, &second);
     (void)!hm_text_copy(first, text, sizeof text);
-    if (question->number == WRITE) { /* scope, key, value; none deletes the record */
+    if (question->number == WRITE) { /* scope, key, value; an empty value deletes */
         struct hm_module_change change = {hm_name_of(text), second, rest.size > 0, rest};
         (void)!hm_module_write(ctx, &(struct hm_module_write){NULL, 0, &change, 1}, HM_NEVER);
     } else if (question->number == WRITE_LONG) {

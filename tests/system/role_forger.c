@@ -1,9 +1,11 @@
-/* For test_modules.py: a machine that was broken into writes records with names that no command
- * takes. It begins when there is a dataset `first`, and goes on when there is one called `second`.
- * On node vip-1 it leads all sites to an address that is no VIP, and leaves records of role dc.
- * On node `sessions` it writes more keys and ended sessions than Consul's API takes.
- * For test_vip.py, on node `evil`: it makes VIPs of addresses that machines have.
- * For test_new_secrets.py, on node `junk`: it writes what no DNS server can read. */
+/* A compromised node that writes forged records. Its behavior depends on the node's name.
+ *
+ * For test_modules.py: writes records with names that every command would reject. It starts when
+ * the dataset `first` exists, and continues when the dataset `second` exists.
+ * On node vip-1: points all sites to an address that is not a VIP, and writes records of role dc.
+ * On node `sessions`: writes more keys and ended sessions than the Consul API allows.
+ * For test_vip.py, on node `evil`: creates VIPs with the addresses of existing machines.
+ * For test_new_secrets.py, on node `junk`: writes records that no DNS server can decode. */
 
 #include <hivemind/dns_records.h>
 #include <hivemind/records.h>
@@ -37,7 +39,7 @@ static void put_vip(struct hm_module_ctx *ctx, const char *key, const char *hold
     put_record(ctx, "vip.addresses", key, hm_buf_view(&value));
 }
 
-/* Writes 200 records, whose keys are ids from that of `step` on. */
+/* Writes 200 records, whose keys are consecutive IDs starting at `step` * 200. */
 static void put_many(struct hm_module_ctx *ctx, const char *scope, int step, struct hm_bytes value)
 {
     char keys[200][33];

@@ -1,15 +1,15 @@
-/* Role `lease`: named locks, which end by themselves when their time is over or their host is gone:
+/* Role `lease`: named locks that are released when they expire or their host leaves the cluster.
  *
- *     hivemind lease take printer --for 30s    # for the host on which it runs; again: for longer
- *     hivemind lease list
- *     curl -H "Authorization: Bearer TOKEN" $URL/lease/printer -d '{"for": "30s"}'
+ *    hivemind lease take printer --for 30s    # for the local host; repeat to renew
+ *    hivemind lease list
+ *    curl -H "Authorization: Bearer TOKEN" $URL/lease/printer -d '{"for": "30s"}'
  *
- * It shows records, which the cluster commits, with conditions that let only one of two writers
- * win; settings, metrics, and one message for a command and a path of the HTTP API.
+ * Demonstrates committed records, conditional writes, settings, metrics, and one request that
+ * serves both a command and a path of the HTTP API.
  *
- * Give the role to the control nodes, which may write records. Leases end by their clocks.
+ * Give the role to the control nodes, which may write records. Leases expire by their clocks.
  *
- *     cc -shared -fPIC $(pkg-config --cflags hivemind) role_lease.c -o lease.so */
+ *    cc -shared -fPIC $(pkg-config --cflags hivemind) role_lease.c -o lease.so */
 #include <hivemind/command.h>
 #include <hivemind/control.h>
 #include <hivemind/http.h>
@@ -21,10 +21,10 @@
 
 enum {
     TAKE = 1, /* {"name":"printer","for":30000} */
-    LIST,     /* the answer is what `tell_list` writes */
+    LIST,     /* tell_list writes the response */
 };
 
-#define WAITING_MAX    64 /* takes that are being committed */
+#define WAITING_MAX    64 /* maximum number of requests that await their commit */
 #define WRITE_MS       4000u
 #define SCOPE          "lease.locks" /* the key of a record is the name of its lease */
 #define FOR_DEFAULT_MS 30000u
@@ -33,17 +33,17 @@ struct lease {
     uint64_t longest_ms;
     uint64_t taken;
     struct {
-        uint64_t write; /* 0: this place is free */
-        uint64_t token; /* of whoever waits for the answer */
+        uint64_t write; /* 0: the slot is free */
+        uint64_t token; /* identifies the waiting request */
     } waiting[WAITING_MAX];
 };
 
-/* A record, read. */
+/* A decoded lease record. */
 struct held {
     struct hm_bytes name;
     uint64_t index;
     uint64_t ends_ms;              /* Unix time */
-    char holder[HM_ID_TEXT_BYTES]; /* id of the host, as the name may belong to another one later */
+    char holder[HM_ID_TEXT_BYTES]; /* the host's ID, because its name may be reused */
     char host[HM_NAME_MAX + 1];
 };
 
@@ -67,7 +67,7 @@ static bool read_record(const struct hm_module_record *record, struct held *out)
     return sscanf(text, "%" SCNu64 " %32s %63s", &out->ends_ms, out->holder, out->host) == 3;
 }
 
-/* Gives the next lease, from *place = 0. */
+/* Returns the next lease in `out`, or false after the last. Start with *place = 0. */
 static bool next_held(const struct hm_module_ctx *ctx, size_t *place, struct held *out)
 {
     const struct hm_records *records = hm_module_records(ctx);
@@ -83,7 +83,8 @@ static bool next_held(const struct hm_module_ctx *ctx, size_t *place, struct hel
     return false;
 }
 
-/* Writes a record, or deletes it, if nobody has changed it since `index`; 0: if there is none. */
+/* Writes a record, or deletes it if `value` is NULL, provided that it is unchanged since `index`.
+ * Index 0 requires that the record does not exist. */
 static uint64_t write_record(struct hm_module_ctx *ctx, struct hm_bytes name, uint64_t index,
                              const char *value)
 {
@@ -97,8 +98,8 @@ static uint64_t write_record(struct hm_module_ctx *ctx, struct hm_bytes name, ui
     return hm_module_write(ctx, &write, hm_module_now(ctx) + WRITE_MS);
 }
 
-/* Ends leases whose time is over, and those of `gone`. All nodes with the role do that, and the
- * first one succeeds. */
+/* Releases expired leases and the leases of the host `gone`. All nodes with the role try this, and
+ * the first write succeeds. */
 static void end_leases(struct hm_module_ctx *ctx, const struct hm_id *gone)
 {
     uint64_t now = unix_ms();
@@ -112,7 +113,7 @@ static void end_leases(struct hm_module_ctx *ctx, const struct hm_id *gone)
         uint64_t left = held.ends_ms > now ? held.ends_ms - now : 0;
         if (left == 0 || strcmp(held.holder, id) == 0) {
             write_record(ctx, held.name, held.index, NULL);
-            left = WRITE_MS; /* look whether it has gone */
+            left = WRITE_MS; /* check later that the record was deleted */
         }
         wait = left < wait ? left : wait;
     }
@@ -140,7 +141,7 @@ static void on_event(struct hm_module_ctx *ctx, const struct hm_module_event *ev
     }
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
 static void refuse(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
                    const char *reason)
@@ -149,7 +150,7 @@ static void refuse(struct hm_module_ctx *ctx, uint64_t token, enum hm_status sta
                     &(struct hm_reply){.status = status, .reason = hm_bytes_of_text(reason)});
 }
 
-/* Writes the record of a lease, and has the asker wait for the result. */
+/* Writes the record of a lease. The response is sent when the write completes. */
 static void commit(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes name, uint64_t index,
                    const char *value)
 {
@@ -195,7 +196,7 @@ static void on_take(struct hm_module_ctx *ctx, const struct hm_role_request *que
     uint64_t for_ms = 0;
     char word[HM_NAME_MAX + 1] = "";
     char text[160];
-    /* Anybody's bytes. */
+    /* The body is untrusted input. */
     snprintf(text, sizeof text, "%.*s", (int)question->body.size,
              question->body.data ? (const char *)question->body.data : "");
     (void)!sscanf(text, "{\"name\":\"%63[^\"]\",\"for\":%" SCNu64 "}", word, &for_ms);
@@ -257,7 +258,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
     }
 }
 
-/* ---- settings and numbers ---- */
+/* ---- settings and metrics ---- */
 
 static const struct hm_conf_key settings[] = {{.name = "longest",
                                                .type = HM_CONF_DURATION,

@@ -1,22 +1,22 @@
-/* For test_embed.py: a replicated key-value store on libhivemind that does all that the library
- * can. docs/examples/kv.c is a small one for readers.
+/* For test_embed.py: a replicated key-value store that uses every feature of libhivemind.
+ * docs/examples/kv.c is a smaller example for readers.
  *
- *     ./log_driver a key a.d a=127.0.0.1:7001 b=127.0.0.1:7002 c=127.0.0.1:7003    # and b, and c
- *     ./log_driver d key d.d --join a=.. b=.. c=.. d=127.0.0.1:7004                # joins later
+ *    ./log_driver a key a.d a=127.0.0.1:7001 b=127.0.0.1:7002 c=127.0.0.1:7003    # and b, and c
+ *    ./log_driver d key d.d --join a=.. b=.. c=.. d=127.0.0.1:7004                # joins later
  *
- * Commands on standard input, one a line; each answer is one line that begins with the number of
- * its command, in whatever order they become known:
+ * Reads one command per line from standard input. Each response is a line that begins with the
+ * number of its command. Responses may be out of order:
  *
- *     set KEY VALUE    committed, and applied here        N ok INDEX
- *     cas KEY OLD NEW  only if the value is OLD           N ok INDEX, or N refused ..
- *     get KEY          what is committed, anywhere        N value VALUE, or N none
- *     peek KEY         what this process knows            the same
- *     list FROM        pull: the entries from there on    N entry INDEX .., .., N end
- *     follow FROM      push: they, and all that come      + INDEX ..
- *     join             this process asks to be added      N ok
- *     remove NAME, transfer NAME, state, save FILE, quit
+ *    set KEY VALUE    commits, and applies locally       N ok INDEX
+ *    cas KEY OLD NEW  only if the value is OLD           N ok INDEX, or N refused ..
+ *    get KEY          linearizable read                  N value VALUE, or N none
+ *    peek KEY         local read                         same as get
+ *    list FROM        the entries from this index        N entry INDEX .., .., N end
+ *    follow FROM      these and all future entries       + INDEX ..
+ *    join             requests to add this process       N ok
+ *    remove NAME, transfer NAME, state, save FILE, quit
  *
- * A file of `save` is what another one may start from: --join-from FILE instead of --join. */
+ * Another process can start from the file of `save`, with --join-from FILE instead of --join. */
 #include <hivemind/log.h>
 
 #include <inttypes.h>
@@ -29,7 +29,7 @@
 #define PEERS_MAX 16
 #define LINE_MAX  4096
 
-/* ---- the state machine: pairs, by rising key ---- */
+/* ---- the state machine: pairs, sorted by key ---- */
 
 struct pair {
     char *key;
@@ -80,8 +80,8 @@ static void clear(struct store *store)
     *store = (struct store){0};
 }
 
-/* An entry is three texts, each with its NUL: key, value, and the value that it replaces ("" for
- * whatever). False: it is not. */
+/* Parses an entry of three NUL-terminated strings: the key, the value, and the expected old value
+ * ("" for any). Returns false if the entry is malformed. */
 static bool read_entry(const void *data, size_t size, const char *out[3])
 {
     const char *at = data;
@@ -97,7 +97,7 @@ static bool read_entry(const void *data, size_t size, const char *out[3])
     return size == 0;
 }
 
-/* The same everywhere: it looks at nothing but the entry and the store. */
+/* Deterministic: the result depends only on the entry and the store. */
 static void apply(void *context, const struct hivemind_entry *entry, struct hivemind_result *result)
 {
     struct store *store = context;
@@ -155,7 +155,7 @@ struct program {
     size_t peer_count;
     struct hivemind_peer self;
     uint64_t commands;
-    char line[LINE_MAX]; /* what came of the next command */
+    char line[LINE_MAX]; /* the incomplete next command */
     size_t line_size;
     bool quit;
 };
@@ -164,7 +164,7 @@ struct program {
 struct requested {
     struct program *program;
     uint64_t number;
-    char key[256]; /* of a get */
+    char key[256]; /* the key of a `get` */
 };
 
 static struct requested *ask(struct program *program, const char *key)
@@ -198,7 +198,7 @@ static void on_done(void *context, const struct hivemind_outcome *outcome)
     free(requested);
 }
 
-/* Now the own store has all that was committed when the command came. */
+/* The local store now has everything that was committed when the command arrived. */
 static void on_barrier(void *context, const struct hivemind_outcome *outcome)
 {
     struct requested *requested = context;
@@ -210,7 +210,7 @@ static void on_barrier(void *context, const struct hivemind_outcome *outcome)
     free(requested);
 }
 
-/* A call that was not taken says so at once. */
+/* Prints an error immediately if the library rejected the call. */
 static void taken(struct program *program, struct requested *requested, enum hm_status status)
 {
     if (status != HM_OK) {
@@ -263,7 +263,7 @@ static void on_committed(void *context, const struct hivemind_entry *entry)
 {
     (void)context;
     printf("+ ");
-    say_entry(entry); /* index 0: a snapshot took the place of some */
+    say_entry(entry); /* index 0: a snapshot replaced some entries */
 }
 
 static void follow(struct program *program, uint64_t from)
@@ -397,7 +397,7 @@ static void *read_file(const char *path, size_t *size)
     return data;
 }
 
-/* NAME=ADDRESS */
+/* Parses NAME=ADDRESS. */
 static bool read_peer(struct program *program, char *text)
 {
     char *address = strchr(text, '=');
@@ -413,7 +413,8 @@ static bool read_peer(struct program *program, char *text)
     return true;
 }
 
-/* Opens all before it starts; false: said why. */
+/* Opens the server and the log, then starts the server. On failure, prints the error and returns
+ * false. */
 static bool start(struct program *program, const char *key, const char *directory,
                   struct hivemind_log_config log)
 {
@@ -471,7 +472,7 @@ int main(int argc, char **argv)
     setvbuf(stdout, NULL, _IOLBF, 0);
     bool good = start(&program, argv[2], argv[3], log);
     free(snapshot_bytes);
-    /* The program's own loop: two descriptors, and no timer. */
+    /* The application's event loop needs two descriptors and no timer. */
     while (good && !program.quit) {
         struct pollfd fds[2] = {{.fd = hivemind_fd(program.server), .events = POLLIN},
                                 {.fd = STDIN_FILENO, .events = POLLIN}};

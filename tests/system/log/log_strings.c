@@ -1,10 +1,10 @@
-/* For test_embed.py: an ordered list of strings that several processes share, on libhivemind. The
- * log itself is the list.
+/* For test_embed.py: an ordered list of strings that several processes share through
+ * libhivemind. The log itself is the list.
  *
- *     ./log_strings a key a.d a=127.0.0.1:7001 b=127.0.0.1:7002 c=127.0.0.1:7003    # and b, and c
+ *    ./log_strings a key a.d a=127.0.0.1:7001 b=127.0.0.1:7002 c=127.0.0.1:7003    # and b, and c
  *
- * Every line of standard input is appended. What is committed is printed as it comes: "INDEX TEXT".
- * A line "?FROM" prints what there is from an index on, "=INDEX TEXT" each, then "=end". */
+ * Appends every line of standard input, and prints each committed entry as "INDEX TEXT". The
+ * line "?FROM" prints the entries from that index, each as "=INDEX TEXT", and then "=end". */
 #include <hivemind/log.h>
 
 #include <inttypes.h>
@@ -23,7 +23,7 @@ struct list {
     void *context;
 };
 
-/* Nothing to keep: the entries that the log keeps are all of it. */
+/* The state machine is empty: the log's retained entries are the whole state. */
 static void apply(void *context, const struct hivemind_entry *entry, struct hivemind_result *result)
 {
     (void)context;
@@ -31,7 +31,7 @@ static void apply(void *context, const struct hivemind_entry *entry, struct hive
     (void)result;
 }
 
-/* NULL: said why. `key`: a file of `hivemind keygen`. */
+/* `key` is a file from `hivemind keygen`. On failure, prints the error and returns NULL. */
 static struct list *list_new(const char *name, const char *address, const char *key,
                              const char *directory)
 {
@@ -73,7 +73,8 @@ static enum hm_status list_start(struct list *list)
     return hivemind_start(list->server);
 }
 
-/* All of them in this order, as far as one leader takes them; `done` is called for each. */
+/* Submits the texts. Their order is preserved unless the leader changes. `done` is called for each
+ * text. */
 static enum hm_status list_append_entries(struct list *list, const char *const *texts, size_t count,
                                           hivemind_done *done, void *context)
 {
@@ -84,8 +85,8 @@ static enum hm_status list_append_entries(struct list *list, const char *const *
     return status;
 }
 
-/* committed_entries[from..]: a copy of them, `*count` texts for the caller to free one by one; from
- * 0 is from 1. */
+/* Copies the committed entries from index `from` (0 is treated as 1). The caller frees each of the
+ * `*count` texts. */
 static enum hm_status list_committed_entries(const struct list *list, uint64_t from, char ***out,
                                              size_t *count)
 {
@@ -114,7 +115,7 @@ static void tell(void *context, const struct hivemind_entry *entry)
     free(text);
 }
 
-/* Every entry from `from` on, those that are there and those that come. */
+/* Calls `on_new` for every existing and future entry from index `from`. */
 static enum hm_status list_on_new_committed_entry(struct list *list, uint64_t from,
                                                   void (*on_new)(void *context, uint64_t index,
                                                                  const char *text),
@@ -157,7 +158,7 @@ static void print_from(const struct list *list, uint64_t from)
     free(texts);
 }
 
-/* False: the input is at its end. */
+/* Returns false at the end of the input. */
 static bool read_lines(struct list *list)
 {
     static char line[4096];
@@ -202,7 +203,7 @@ int main(int argc, char **argv)
         return 1;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    /* Before the start nothing of the list can be asked. */
+    /* Calls before the start must fail with HM_NOT_STARTED. */
     if (list_on_new_committed_entry(list, 1, print, NULL) != HM_NOT_STARTED ||
         list_add_peers(list, peers, count) != HM_OK || list_start(list) != HM_OK ||
         list_on_new_committed_entry(list, 1, print, NULL) != HM_OK) {

@@ -1,14 +1,14 @@
-/* A feeder for tests of the nginx module: whoever connects to the node's TCP socket writes a table
- * as lines and reads an answer once it is shown.
+/* A feeder for tests of the nginx module. A client connects to the node's TCP socket, writes a
+ * routing table as lines, and gets a response once the table is published.
  *
- *     endpoint SERVICE ADDRESS WEIGHT STATE HOST [LATITUDE,LONGITUDE]
- *     vhost NAME SERVICE
- *     closed NAME SERVICE        a virtual host that is for 127.0.0.2 alone, as its service is then
- *     tuned NAME SERVICE         a virtual host with a route, whose service has sticky sessions
- *     commit                     answered by the status ("ok")
+ *    endpoint SERVICE ADDRESS WEIGHT STATE HOST [LATITUDE,LONGITUDE]
+ *    vhost NAME SERVICE
+ *    closed NAME SERVICE        a virtual host and service that allow only 127.0.0.2
+ *    tuned NAME SERVICE         a virtual host with a route, whose service has sticky sessions
+ *    commit                     publishes the table, and returns the status ("ok")
  *
- * STATE is passing, suspect or draining; failing and braked are suspects for these reasons.
- * A datagram to the UDP socket comes back as it is. */
+ * STATE is passing, suspect or draining; failing and braked mean suspect for that reason.
+ * The UDP socket echoes datagrams. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "ngx_hivemind/feeder.h"
@@ -30,10 +30,10 @@ struct client {
     uv_tcp_t tcp;
     struct hm_feeder *feeder;
     struct hm_buf input;
-    /* The next table. */
+    /* The table that is being received. */
     struct hm_name names[SERVICES_MAX];
     struct hm_draft services[SERVICES_MAX];
-    struct hm_buf vhosts; /* routes */
+    struct hm_buf vhosts; /* encoded routes */
     uv_write_t write;
 };
 
@@ -129,7 +129,7 @@ static bool is_wanted(const struct client *client, const struct hm_route *route)
     return wanted;
 }
 
-/* The table holds what the client wrote, and nothing else. */
+/* Replaces the whole routing table with the client's table. */
 static enum hm_status show(struct client *client)
 {
     struct hm_feeder_sink *sink = &client->feeder->sink;

@@ -1,8 +1,8 @@
-/* one_node KEYFILE ROOTFILE PORT: a cluster of one small process, for tests of programs that join
- * it: roles control, host and store, a journal in memory, on loopback. The host is in Stockholm,
- * and its replica of the dataset "blog" is 1.5 s late. Prints "ready", then reads the services of
- * the host from standard input: each line replaces them, with three words for each service,
- * `SERVICE PORT VHOST`; "-" as VHOST: none. */
+/* one_node KEYFILE ROOTFILE PORT: a single-process cluster on loopback, for tests of programs that
+ * join it. It has the roles control, host and store, and an in-memory journal. The host is in
+ * Stockholm, and its replica of the dataset "blog" lags by 1.5 s. Prints "ready", then reads the
+ * host's services from standard input. Each line replaces all services, with three words per
+ * service: `SERVICE PORT VHOST`, where "-" means no virtual host. */
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/io/daemon.h"
@@ -20,7 +20,7 @@
 
 static void publish(struct hm_module_ctx *ctx, char *line);
 
-/* A long line comes in parts. */
+/* A long line may arrive in several reads. */
 static void on_stdin(void *user, int events)
 {
     static char line[65536];

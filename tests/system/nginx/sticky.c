@@ -1,5 +1,5 @@
-/* Stands in for the directive "sticky" of nginx 1.29.6, which Debian's nginx lacks. It wraps the
- * balancing method in the same way, and only that. */
+/* Emulates the directive "sticky" of nginx 1.29.6, which Debian's nginx lacks. It wraps the
+ * balancing method in the same way, and does nothing else. */
 #include <ngx_config.h>
 #include <ngx_core.h>
 #include <ngx_http.h>
