@@ -1,4 +1,4 @@
-/* A simulated disk for a journal, which can be full, lose writes and be damaged. */
+/* A simulated disk for a journal. The disk can fill up, lose writes and be corrupted. */
 #pragma once
 
 #include "core/base/memory.h"

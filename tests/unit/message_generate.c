@@ -1,4 +1,4 @@
-/* Random messages, for tests and fuzzers. */
+/* Generates random messages for tests and fuzzers. */
 #include "core/wire/fields.h"
 
 #include "core/base/assert.h"
@@ -83,7 +83,7 @@ static void make_value(struct hm_random *random, struct hm_arena *arena, enum hm
         break;
     case HM_FIELD_NEST:
     case HM_FIELD_LIST:
-        break; /* make_fields goes into them */
+        break; /* make_fields recurses into these */
     }
 }
 

@@ -249,7 +249,7 @@ void fixture_poll(struct hm_module_ctx *ctx, int also)
     }
     assert_true(poll(fds, count, 10000) > 0);
     for (nfds_t i = 0; i < own; i++) {
-        /* One call a poll: it may end the others. */
+        /* Only one callback per poll, because it may remove the other watches. */
         if (fds[i].revents) {
             int events = (fds[i].revents & (POLLIN | POLLERR | POLLHUP) ? HM_WATCH_READ : 0) |
                          (fds[i].revents & (POLLOUT | POLLERR | POLLHUP) ? HM_WATCH_WRITE : 0);
@@ -259,7 +259,7 @@ void fixture_poll(struct hm_module_ctx *ctx, int also)
     }
 }
 
-/* ---- the place ---- */
+/* ---- the fixture ---- */
 
 void fixture_init(struct hm_module_ctx *ctx, const struct hm_module *module, bool with_io)
 {

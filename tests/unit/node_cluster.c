@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* ---- roles without substance ---- */
+/* ---- stub roles ---- */
 
 static const char *const control_roles[] = {"control", NULL};
 static const char *const dns_roles[] = {"dns", NULL};
@@ -28,7 +28,7 @@ static enum hm_status publish_web(struct hm_module_ctx *ctx, struct hm_buf *erro
     return HM_OK;
 }
 
-/* More than an entry of the log may carry. */
+/* Publishes a config that exceeds the size limit of a log entry. */
 static void publish_huge(struct hm_module_ctx *ctx)
 {
     static char text[4000];
@@ -69,7 +69,7 @@ static void note_event(struct hm_module_ctx *ctx, const struct hm_module_event *
     snprintf(reported->text + used, sizeof reported->text - used, "%s", name);
 }
 
-/* "told": the answer says what this node was told. */
+/* Handles the "told" command, which returns the events that this node has received. */
 static enum hm_status tell_told(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
     struct reported *reported = hm_module_state(ctx);
@@ -82,7 +82,7 @@ static enum hm_status tell_told(struct hm_module_ctx *ctx, const struct hm_reque
     return HM_OK;
 }
 
-/* Who was asked, and what. */
+/* Replies with this node's name and the body of the request. */
 static void tell_who(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     const struct hm_name *self = &hm_module_node_config(ctx)->name;
@@ -90,7 +90,7 @@ static void tell_who(struct hm_module_ctx *ctx, const struct hm_role_request *qu
                     &(struct hm_reply){.reason = hm_name_bytes(self), .body = question->body});
 }
 
-/* "announce": one service more, which is kept, and a report of who serves it. */
+/* Handles "announce": adds and persists a service, and reports which nodes serve it. */
 static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
     if (request->message->kind != HM_MSG_announce) {
@@ -161,7 +161,7 @@ static void log_line(struct cluster *cluster, size_t number, const struct hm_io_
     cluster->unreached +=
         memmem(action->bytes.data, action->bytes.size, none, strlen(none)) != NULL;
     for (size_t i = 0; i < action->bytes.size; i++) {
-        assert_true(action->bytes.data[i] >= ' '); /* one line, whatever others say in it */
+        assert_true(action->bytes.data[i] >= ' '); /* always one line, whatever peers supply */
     }
     if (getenv("HM_TEST_LOG")) {
         printf("%8llu %s %.*s\n", (unsigned long long)cluster->now,
@@ -175,7 +175,7 @@ void drain(struct cluster *cluster, size_t number)
     struct hm_io_action action;
     while (hm_node_output(cluster->nodes[number], &action)) {
         if (action.kind == HM_IO_ACTION_SEND) {
-            size_t to = action.addr.ip[3] - 1u; /* or one that was made up */
+            size_t to = action.addr.ip[3] - 1u; /* may be a forged address */
             cluster->datagrams[to < HM_COUNT(cluster->datagrams) ? to : 0] += !action.stream;
             cluster->sent++;
             cluster->packets =
@@ -277,7 +277,7 @@ size_t start(struct cluster *cluster, const char *name, const struct hm_module *
         .rings = cluster->rings,
         .feature = cluster->feature,
         .boot_least = cluster->boot_least,
-        /* A journal is the simulator's matter. */
+        /* Journals are tested in the simulator. */
         .durable = module != &control_module,
         .seed = cluster->seed + 1000 * (number + 1),
         .key_seed = {cluster->copied_key ? cluster->copied_key : (uint8_t)(number + 1)},

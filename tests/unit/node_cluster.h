@@ -1,5 +1,5 @@
-/* A cluster of whole nodes with a perfect network in virtual time, and with roles that do nothing.
- * The environment variable HM_TEST_LOG prints the log of the nodes. */
+/* A cluster of complete nodes with stub roles, on a lossless network in virtual time. Set the
+ * environment variable HM_TEST_LOG to print the nodes' log. */
 #pragma once
 
 #include "core/base/memory.h"

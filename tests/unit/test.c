@@ -4,7 +4,7 @@
 
 #define TESTS_MAX 100
 
-static struct CMUnitTest tests[TESTS_MAX]; /* cmocka leaves out those without a function */
+static struct CMUnitTest tests[TESTS_MAX]; /* cmocka skips entries without a function */
 static size_t count;
 
 void test_add(struct CMUnitTest test)

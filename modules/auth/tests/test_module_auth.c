@@ -1,4 +1,5 @@
-/* The middlewares: permissions and the log of requests; and the settings of role control. */
+/* Tests the auth middlewares (write permissions and the request log) and the settings of the
+ * control role. */
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
@@ -49,10 +50,10 @@ static enum hm_status submit(struct hm_module_ctx *ctx, uint8_t from, uint8_t se
     return status;
 }
 
-/* Members 1 to 3, and a stranger: who may write. */
+/* Checks who may write. `expected` has '+' (allowed) or '-' for members 1 to 3 and a non-member. */
 static void expect_writers(struct hm_module_ctx *ctx, const char *expected)
 {
-    struct hm_change change = {.scope = hm_name_of("leases")}; /* of a module that is not ours */
+    struct hm_change change = {.scope = hm_name_of("leases")}; /* a third-party module's scope */
     struct hm_message write = HM_MSG(request_write, .changes = &change, .changes_count = 1);
     char got[5] = "";
     for (uint8_t i = 1; i <= 3; i++) {
@@ -74,7 +75,7 @@ TEST(roles_may_write)
         fixture_start(&ctx, "key_file: /k\nroles: [control]\nauth: {writers: [host]}\n", &error),
         HM_OK);
     expect_writers(&ctx, "--+-");
-    /* Passed on by the control plane: the session counts. */
+    /* For a request that the control plane forwards, the session identifies the writer. */
     struct hm_change change = {.scope = hm_name_of("leases")};
     struct hm_message write = HM_MSG(request_write, .changes = &change, .changes_count = 1);
     assert_int_equal(submit(&ctx, 1, 2, &write), HM_DENIED);
@@ -86,7 +87,7 @@ TEST(roles_may_write)
                         "DENIED: only nodes with a role listed in auth.writers can change records: "
                         "run the command on "
                         "control");
-    /* The core knows who writes these (permissions.c). */
+    /* The core checks the permissions for this scope (permissions.c). */
     change.scope = hm_name_of("vip.addresses");
     assert_int_equal(submit(&ctx, 3, 3, &write), HM_OK);
     fixture_fini(&ctx);
@@ -101,7 +102,7 @@ TEST(the_rest_passes)
     assert_int_equal(ask(&ctx, 9, HM_MSG_join), HM_OK);
     struct hm_message local = {.kind = HM_MSG_announce};
     assert_int_equal(fixture_request(&ctx, NULL, &local), HM_OK);
-    /* What does not decode is the node's matter: it refuses it (permissions.c). */
+    /* The middleware passes an undecodable request on, and the core rejects it (permissions.c). */
     struct hm_id one = id_of(1);
     struct hm_message message = {.kind = HM_MSG_submit};
     message.submit.request = hm_bytes_of_text("no message");
@@ -118,7 +119,7 @@ TEST(every_request_is_a_line)
     struct hm_message announce = {.kind = HM_MSG_announce};
     announce.announce.service = hm_name_of("web");
     assert_int_equal(fixture_request(&ctx, NULL, &announce), HM_OK);
-    /* What is no name is not copied into a line. */
+    /* An invalid name is not copied into the log line. */
     announce.announce.service = hm_name_of("a b=c");
     assert_int_equal(fixture_request(&ctx, NULL, &announce), HM_OK);
     assert_string_equal(fixture_text(&ctx.logs),

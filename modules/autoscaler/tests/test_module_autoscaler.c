@@ -1,4 +1,4 @@
-/* Role autoscaler in virtual time, with hosts whose load is whatever a test says. */
+/* Tests the autoscaler role in virtual time. Each test sets the load of the simulated hosts. */
 #include "core/base/memory.h"
 #include "modules/autoscaler/messages.def"
 #include "modules/modules.h"
@@ -15,15 +15,15 @@
 
 /* The cluster, as the module sees it. Host i is named "wI". */
 static struct {
-    const char *names; /* of the hosts, in place of "w" */
+    const char *names; /* prefix of the host names, instead of "w" */
     struct {
         bool is_there, is_drained, is_withdrawn, is_braked, is_control, is_store, has_database;
         unsigned load;
     } hosts[HOSTS_MAX];
-    uint64_t index; /* of the pool's record */
+    uint64_t index; /* log index of the pool's record */
     uint64_t state_as_of;
     bool has_quorum;
-    char ran[64]; /* the commands, as "start 1," */
+    char ran[64]; /* the commands that ran, such as "start 1," */
     uint64_t failures;
     struct {
         uint64_t number;
@@ -191,7 +191,7 @@ static void add_member(struct hm_module_ctx *ctx, uint8_t number)
     hm_members_put(&ctx->view.members, &member);
 }
 
-/* A pool with so many hosts at the start. */
+/* Creates a pool that initially has `hosts` hosts. */
 static void set_up(struct hm_module_ctx *ctx, size_t hosts)
 {
     struct hm_buf error = {0};
@@ -226,8 +226,7 @@ static void add_hosts(struct hm_module_ctx *ctx)
     }
 }
 
-/* Lets the time go on, and expects the commands that run meanwhile. Each host says that another one
- * answers, which counts for nothing. */
+/* Advances time, replies to load queries, and checks the commands that ran meanwhile. */
 static void run_for(struct hm_module_ctx *ctx, unsigned seconds, const char *expected)
 {
     world.ran[0] = 0;
@@ -249,7 +248,7 @@ TEST(test_least)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
-    world.state_as_of = 1; /* a copy from before the start, when other hosts served */
+    world.state_as_of = 1; /* stale state from before the autoscaler started */
     world.hosts[0].is_there = false;
     run_for(&ctx, 10, "");
     world.state_as_of = 0;
@@ -261,11 +260,11 @@ TEST(test_least)
     run_for(&ctx, 2, "");
     world.hosts[0].is_there = false;
     run_for(&ctx, 2, "start 1,");
-    world.hosts[1].is_there = false; /* one order after the other */
+    world.hosts[1].is_there = false; /* orders run one at a time */
     run_for(&ctx, 10, "");
     world.hosts[2].is_there = true;
     run_for(&ctx, 3, "start 2,");
-    world.hosts[2].is_there = false; /* one comes when another one goes */
+    world.hosts[2].is_there = false; /* one host appears as another disappears */
     world.hosts[1].is_there = world.hosts[3].is_there = true;
     run_for(&ctx, 100, "");
     world.hosts[1].is_braked = world.hosts[3].is_drained = true;
@@ -273,12 +272,12 @@ TEST(test_least)
     world.hosts[1].is_braked = world.has_quorum = false;
     run_for(&ctx, 10, "");
     world.has_quorum = true;
-    run_for(&ctx, 150, ""); /* a host that lives may be back soon, as after a deploy */
+    run_for(&ctx, 150, ""); /* a running host may serve again soon, as after a deploy */
     run_for(&ctx, 30, "start 3,");
     fixture_fini(&ctx);
 }
 
-/* As after a restore: the machines that are there have the numbers of later orders. */
+/* As after a restore, the existing machines have numbers that belong to later orders. */
 TEST(test_numbers_of_living_hosts)
 {
     struct hm_module_ctx ctx;
@@ -302,7 +301,7 @@ TEST(test_no_name_has_a_negative_number)
     fixture_fini(&ctx);
 }
 
-/* Many hosts are silent at once, as a network that fails has them: no machine is started. */
+/* When many hosts time out together, as in a network failure, no machine is started. */
 TEST(test_removal_brake)
 {
     struct hm_module_ctx ctx;
@@ -329,18 +328,18 @@ TEST(test_failed_orders)
     ctx.module->status(&ctx);
     assert_non_null(strstr(fixture_text(&ctx.details),
                            "failing pool web=the last start or stop command failed"));
-    run_for(&ctx, 60, "start 1,"); /* a minute later, with the number of the same machine */
-    run_for(&ctx, 300 + 100, "");  /* two minutes after that one has failed */
+    run_for(&ctx, 60, "start 1,"); /* retried a minute later, for the same machine */
+    run_for(&ctx, 300 + 100, "");  /* next retry: two minutes after the second failure */
     run_for(&ctx, 30, "start 1,");
     world.hosts[1].is_there = true;
     run_for(&ctx, 2, "");
     world.hosts[1].is_there = false;
     run_for(&ctx, 2, "start 2,");
-    world.failures++; /* its command ends with an error */
+    world.failures++; /* the start command fails */
     run_for(&ctx, 58, "");
     run_for(&ctx, 10, "start 2,");
     run_for(&ctx, 150, "");
-    world.hosts[2].is_there = true; /* too late, but it is there */
+    world.hosts[2].is_there = true; /* the host joins late */
     run_for(&ctx, 2, "");
     world.hosts[2].is_there = false;
     run_for(&ctx, 2, "start 3,");
@@ -359,12 +358,12 @@ TEST(test_a_machine_never_joins)
     run_for(&ctx, 2, "");
     world.hosts[2].is_there = false;
     run_for(&ctx, 100, "start 2,");
-    run_for(&ctx, 30, "start 2,"); /* the order has failed after a minute, and a minute ago */
+    run_for(&ctx, 30, "start 2,"); /* a one-minute timeout, then a one-minute backoff */
     fixture_fini(&ctx);
 }
 
-/* A machine that was started dies before it joins, and no host is left. The next try does not wait
- * for minutes, but ever longer: the provider may be slow. */
+/* A new machine dies before it joins, and no host is left. The first retry comes quickly, and
+ * later retries back off, because the provider may be slow. */
 TEST(test_no_host_is_left)
 {
     struct hm_module_ctx ctx;
@@ -389,19 +388,19 @@ TEST(test_load)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
-    world.hosts[0].load = 100; /* 75 % in the mean */
+    world.hosts[0].load = 100; /* average load: 75 % */
     run_for(&ctx, 60, "");
     run_for(&ctx, 20, "start 1,");
     world.hosts[2].is_there = true;
     world.hosts[2].load = 90;
-    run_for(&ctx, 200, ""); /* `max` hosts are there */
+    run_for(&ctx, 200, ""); /* the pool has `max` hosts */
     world.hosts[0].load = world.hosts[2].load = 45;
     world.hosts[1].load = 10; /* 33 % */
     world.hosts[1].is_control = true;
     run_for(&ctx, 60, "");
     world.hosts[2].load = 44;
     world.hosts[0].load = 43;
-    world.hosts[0].is_store = true; /* it may have the rows of a dataset */
+    world.hosts[0].is_store = true; /* it may hold dataset rows */
     run_for(&ctx, 20, "stop 2 w2,");
     assert_true(world.hosts[2].is_drained && !world.hosts[0].is_drained);
     world.hosts[2].is_there = false;
@@ -411,12 +410,13 @@ TEST(test_load)
     world.hosts[0].load = world.hosts[1].load = 10;
     world.hosts[2].load = 5;
     run_for(&ctx, 70, "stop 3 w2,");
-    world.hosts[1].is_there = false; /* before that one is gone */
+    world.hosts[1].is_there = false; /* before the stopped host has left */
     run_for(&ctx, 2, "start 4,");
     fixture_fini(&ctx);
 }
 
-/* The idlest host stays, as no other one has the database. A stop that fails delays no start. */
+/* The least loaded host is kept, because no other host runs the database. A failed stop does not
+ * delay a start. */
 TEST(test_failed_stops)
 {
     struct hm_module_ctx ctx;
@@ -434,7 +434,7 @@ TEST(test_failed_stops)
     fixture_fini(&ctx);
 }
 
-/* Another autoscaler may write any order in the name of this one. */
+/* Another autoscaler can write arbitrary orders under this autoscaler's id. */
 TEST(test_only_a_host_is_stopped)
 {
     struct hm_module_ctx ctx;
@@ -449,7 +449,7 @@ TEST(test_only_a_host_is_stopped)
     fixture_fini(&ctx);
 }
 
-/* Records that no autoscaler has written do no harm. */
+/* Malformed order records are harmless. */
 TEST(test_malformed_orders)
 {
     static const char *const rows[] = {

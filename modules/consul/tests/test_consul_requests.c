@@ -1,4 +1,4 @@
-/* The syntax of request targets, the indexes of blocking queries, and forged records. */
+/* Tests the Consul API: request target syntax, blocking query indexes and forged records. */
 #include "core/base/memory.h"
 #include "modules/consul/consul.h"
 #include "modules/consul/records.h"

@@ -1,4 +1,4 @@
-/* The lists of the label reader, applied to the host role. */
+/* Tests how the host role applies the container lists that the label reader sends. */
 #include "core/cli/module_loader.h"
 #include "modules/containers/messages.def"
 #include "modules/host/extension.h"
@@ -60,11 +60,11 @@ TEST(a_list_of_containers_replaces_the_last_one)
     assert_string_equal(fixture_text(&ctx.answer),
                         "DENIED: service 'shop' on port 81 is managed by container a; stop the "
                         "container, or change its label");
-    /* The list of another engine changes nothing of this one's, nor does the same list again. */
+    /* Neither a list from a different engine nor a repeated list changes this engine's services. */
     send_list(&ctx, &(struct hm_containers){.engine = hm_bytes_of_text("/podman.sock")});
     send_list(&ctx, &list);
     assert_int_equal(ctx.seq, 3);
-    /* One that has ended stays out until its engine says that it passes. */
+    /* A stopped container stays out of rotation until its engine reports it as passing. */
     items[1].service.health = HM_HEALTH_CLOSED;
     send_list(&ctx, &list);
     expect_services(&ctx, "web:80, api:90, shop:81 +, shop:82 x");
@@ -74,8 +74,8 @@ TEST(a_list_of_containers_replaces_the_last_one)
     items[1].service.health = HM_HEALTH_PASSING;
     send_list(&ctx, &list);
     expect_services(&ctx, "web:80, api:90, shop:81 +, shop:82 +");
-    /* After a restart of the node it is served on; after one of the machine, which deals the ports
-     * anew, it waits for the engine. */
+    /* After a node restart, the service stays available. After a reboot, which reassigns ports,
+     * the service waits for the container engine. */
     fixture_open_port = 81;
     for (int machine = 0; machine < 2; machine++) {
         struct hm_module_ctx after;
@@ -105,7 +105,8 @@ TEST(a_list_of_containers_replaces_the_last_one)
     fixture_fini(&ctx);
 }
 
-/* The container that ran before is gone, so a refusal of all would end the sites that it had. */
+/* The previous container is gone, so rejecting all sites would also take its allowed sites
+ * offline. */
 TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
 {
     struct hm_module_ctx ctx;
@@ -119,7 +120,8 @@ TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
     };
     items[0].service.vhosts = items[1].service.vhosts = sites;
     items[0].service.vhosts_count = 2;
-    items[1].service.vhosts_count = 1; /* without it, it would get the visitors of the other */
+    /* Without its site, it would get the other container's clients. */
+    items[1].service.vhosts_count = 1;
     start(&ctx, NEEDED);
     for (int i = 0; i < 2; i++) {
         send_list(&ctx, &(struct hm_containers){.services = items, .services_count = 2});
@@ -138,7 +140,7 @@ TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
     fixture_fini(&ctx);
 }
 
-/* The reader sends its list again and again. Only what was refused is tried again then. */
+/* The reader resends its list periodically. Only the rejected entries are retried then. */
 TEST(a_container_has_its_service_when_the_configuration_leaves_it)
 {
     struct hm_module_ctx ctx;
@@ -164,7 +166,7 @@ TEST(a_container_has_its_service_when_the_configuration_leaves_it)
     send_list(&ctx, &(struct hm_containers){.engine = hm_bytes_of_text("/podman.sock")});
     send_list(&ctx, &list);
     expect_services(&ctx, "shop:81 +, shop:82 ours.example +");
-    /* Withdrawn: it stays away until its engine says something else. */
+    /* A withdrawn service stays withdrawn until its engine reports a change. */
     struct hm_label own[] = {{{0}}, {hm_name_of("own-address=10.0.0.7")}};
     items[0] = container("own", own, &at[0], "10.0.0.7", 85);
     items[0].service.tags_count = 2;

@@ -1,6 +1,7 @@
-/* Data centres (DCs) of a federation, each a cluster of real nodes with the real role `dc`. They
- * are cut off, stand still with a decision under way, die between any two steps and are restored
- * from backups; people change the list all the time, and take living DCs for lost. */
+/* Simulates a federation. Each data center (DC) is a cluster of real nodes that run the real dc
+ * role. DCs are partitioned, paused during a decision, killed between any two steps and restored
+ * from backups. Meanwhile, operators keep changing the list of DCs, and declare running DCs
+ * lost. */
 #include "core/base/assert.h"
 #include "core/node/node.h"
 #include "core/node/runtime/module_internal.h"
@@ -22,20 +23,20 @@
 #define DCS_MAX       HM_DC_SITES_MAX
 #define NODES_MAX     3u
 #define REQUESTS_MAX  32768u
-#define LINK_MS       50u  /* one way between two DCs, */
-#define FAR_MS        250u /* by satellite, or over a full line */
-#define NEAR_MS       1u   /* the same between the two that are near each other */
+#define LINK_MS       50u  /* one-way latency between two DCs */
+#define FAR_MS        250u /* the same for a satellite or congested link */
+#define NEAR_MS       1u   /* the same between the two nearby DCs */
 #define FAULTS_MS     90000u
 #define SETTLE_MS     60000u
 #define WALL_START_MS 1700000000000u
-#define PEOPLE        1u /* the connection of their commands */
+#define PEOPLE        1u /* connection id for operator commands */
 
 struct node {
     struct dc *dc;
-    struct hm_node *node; /* NULL: it does not run */
+    struct hm_node *node; /* NULL if the node is not running */
     struct hm_node_config config;
     struct sim_disk disk;
-    uint64_t starts; /* events for older ones are void */
+    uint64_t starts; /* start count; events of earlier starts are ignored */
     uint64_t cluster;
     hm_ms wake_at;
 };
@@ -44,23 +45,23 @@ struct dc {
     struct node nodes[NODES_MAX];
     size_t count;
     struct hm_arena arena;
-    struct hm_dc_record record; /* the latest that one of its nodes has; in `arena` */
+    struct hm_dc_record record; /* the newest record on any node; in `arena` */
     uint64_t index;             /* of it */
-    uint64_t promised[DCS_MAX]; /* the latest change of each other DC that it said yes to */
-    uint64_t left;              /* the federation that it left last, and was not invited to since */
+    uint64_t promised[DCS_MAX]; /* the last change approved, per proposing DC */
+    uint64_t left;              /* the last federation left, unless invited back since */
     bool is_near;
-    hm_ms cut_until;   /* nobody reaches it */
-    hm_ms still_until; /* its disks complete nothing */
+    hm_ms cut_until;   /* unreachable until this time */
+    hm_ms still_until; /* disk writes stall until this time */
     struct sim_image backup;
     bool serves; /* its service is healthy */
-    uint8_t gip; /* the DC to which its GIP leads */
+    uint8_t gip; /* the DC to which its GIP points */
 };
 
-/* A question between two DCs. */
+/* A request from one DC to another. */
 struct ask {
     struct node *from;
     struct node *to;
-    uint64_t starts; /* of `from` */
+    uint64_t starts; /* start count of `from` */
     uint64_t call;
 };
 
@@ -72,14 +73,15 @@ static struct {
     size_t ask_count;
     size_t decisions;
     hm_ms link_ms;
-    hm_ms set_back; /* the clocks were, by so much */
+    hm_ms set_back; /* how far the clocks were turned back */
     hm_ms until;    /* no faults and no new changes from then on */
-    bool restored;  /* a DC was: it may decide again what it has forgotten */
-    bool answered;  /* the last command */
+    bool restored;  /* a DC was restored, and may repeat forgotten decisions */
+    bool answered;  /* the last command got a reply */
     char answer[512];
 } fed;
 
-/* Role dc numbers changes by the clock of its machine, which is the simulated one here. */
+/* Overrides libc with the simulated clock, because the dc role numbers changes by wall-clock
+ * time. */
 int clock_gettime(clockid_t clock, struct timespec *out)
 {
     hm_ms now = WALL_START_MS + fed.world.now - fed.set_back;
@@ -104,7 +106,7 @@ static struct node *node_at(const struct hm_addr *addr)
     return &fed.dcs[addr->ip[2]].nodes[addr->ip[3] - 1];
 }
 
-/* ---- what must hold ---- */
+/* ---- invariants ---- */
 
 static void disturb(void *context, uint64_t draw, struct hm_bytes bytes);
 
@@ -117,8 +119,8 @@ static uint64_t sites_of(const struct hm_dc_list *list)
     return sites;
 }
 
-/* A DC has decided its plan: all whom it had to ask have said yes, and nobody has a later list, but
- * for those who have taken it for lost. */
+/* Checks a DC's decision on its plan: every required approver has agreed, and no DC has a newer
+ * list, except DCs that have declared this DC lost. */
 static void check_decision(size_t dc, const struct hm_dc_record *before)
 {
     const struct hm_dc_list *plan = &before->plan;
@@ -187,7 +189,8 @@ static const struct hm_record *find_record(const struct node *node, const char *
     return hm_records_find(&hm_node_view(node->node)->records, &name, hm_bytes_of_text(key));
 }
 
-/* The records of DNS that a GIP has (failover.c): the addresses 203.0.DC.1 and 2. */
+/* Inspects the DNS records of the GIP (failover.c), whose addresses are 203.0.DC.1 and
+ * 203.0.DC.2. */
 static void look_at_gip(const struct node *node)
 {
     const struct hm_record *record = find_record(node, "dc.dns", "example shop");
@@ -220,7 +223,8 @@ static void look(const struct node *node)
     }
 }
 
-/* All DCs on a list have the same list, and a GIP leads to its own DC, or to one that serves it. */
+/* Checks that all listed DCs have the same list, and that a GIP points to its own DC or to a DC
+ * that serves it. */
 static void check_end(void)
 {
     for (size_t i = 0; i < fed.count; i++) {
@@ -284,9 +288,9 @@ static void hear_question(void *context, uint64_t number, struct hm_bytes bytes)
     }
 }
 
-/* A question has a connection of its own, and leaves after two round trips:
- * core/io/federation_client.c. While there are faults, some questions are lost, late, or come
- * twice. */
+/* Each request uses a new connection, and is sent after two round trips
+ * (core/io/federation_client.c). During the fault phase, some requests are lost, delayed or
+ * duplicated. */
 static void ask_cluster(struct node *from, const struct hm_io_action *action)
 {
     size_t number = fed.ask_count++ % REQUESTS_MAX;
@@ -302,7 +306,8 @@ static void ask_cluster(struct node *from, const struct hm_io_action *action)
     }
 }
 
-/* To another node of the same DC: the sender, whether it is a stream, and for whom; the payload. */
+/* Delivers a message within a DC. `bytes` holds the sender, a stream flag, the receiver and the
+ * payload. */
 static void arrive(void *context, uint64_t cluster, struct hm_bytes bytes)
 {
     struct node *to = context;
@@ -435,7 +440,7 @@ static void kill_node(struct node *node, hm_ms away)
     }
 }
 
-/* ---- people, and accidents ---- */
+/* ---- operator actions and failures ---- */
 
 __attribute__((format(printf, 3, 4))) static void command(struct dc *dc, uint32_t number,
                                                           const char *format, ...)
@@ -469,7 +474,8 @@ static struct dc *any_dc(void)
     return &fed.dcs[sim_between(&fed.world, 0, fed.count - 1)];
 }
 
-/* Removes those without asking that are away, seem to be, or are in another federation. */
+/* Removes, without their approval, the DCs that are or appear to be unreachable, or that belong
+ * to another federation. */
 static void remove_lost(struct dc *dc)
 {
     const struct hm_dc_list *list = &dc->record.list;
@@ -506,7 +512,7 @@ static void act_as_people(void *context, uint64_t number, struct hm_bytes bytes)
     } else if (sim_chance(&fed.world, 400)) {
         command(dc, HM_DC_REMOVE, "0 dc%02zu", (size_t)(other - fed.dcs));
     } else if (sim_chance(&fed.world, 100)) {
-        command(dc, HM_DC_REMOVE, "1"); /* it leaves, and asks nobody */
+        command(dc, HM_DC_REMOVE, "1"); /* the DC leaves without approval */
     }
     sim_after(&fed.world, sim_between(&fed.world, 0, pause), act_as_people, dc, 0);
 }
@@ -520,7 +526,7 @@ static void restore(struct dc *dc)
     fed.restored = true;
 }
 
-/* Half of the accidents are short. */
+/* Injects a fault. Half of the faults are brief. */
 static void disturb(void *context, uint64_t draw, struct hm_bytes bytes)
 {
     struct sim_world *world = &fed.world;
@@ -561,7 +567,7 @@ static void disturb_any(void *context, uint64_t most, struct hm_bytes bytes)
 
 /* ---- runs ---- */
 
-/* A service that is healthy at times, and a GIP for it. */
+/* Publishes a service that is intermittently healthy, and a GIP for that service. */
 static void tick_host(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_address address = {.addr = *hm_module_address(ctx)};
@@ -665,8 +671,8 @@ static bool finish(struct sim_totals *totals, char why[256])
     return !failed;
 }
 
-/* Has the first DC add another one, and waits until all have the list. Returns how long the command
- * took. */
+/* Makes the first DC add the DC `added`, and waits until all DCs have the new list. Returns the
+ * duration of the command. */
 static hm_ms add_and_wait(size_t added)
 {
     hm_ms begun = fed.world.now;
@@ -690,17 +696,17 @@ static bool sim_federation(uint64_t seed, bool loud, struct sim_totals *totals, 
     fed.until = fed.world.now + FAULTS_MS;
     act_as_people(NULL, 0, (struct hm_bytes){0});
     disturb_any(NULL, seed % 4 == 1 ? 130 : 99, (struct hm_bytes){0});
-    run(fed.until + 2000); /* `hivemind dc list` shows by then who is elsewhere */
+    run(fed.until + 2000); /* by then, `hivemind dc list` shows DCs in other federations */
     for (size_t i = 0; fed.world.now < fed.until + SETTLE_MS - 5000 && !fed.world.failed; i++) {
         remove_lost(&fed.dcs[i % fed.count]);
-        run(fed.world.now + 14 * fed.link_ms); /* two changes at once refuse each other */
+        run(fed.world.now + 14 * fed.link_ms); /* concurrent changes would reject each other */
     }
     run(fed.until + SETTLE_MS);
     check_end();
     return finish(totals, why);
 }
 
-/* How long `hivemind dc add` takes over links of 100 ms there and back. */
+/* Measures how long `hivemind dc add` takes over links with a round-trip time of 100 ms. */
 static bool scenario_dc_add(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     (void)loud;
@@ -719,8 +725,8 @@ static bool scenario_dc_add(uint64_t seed, bool loud, struct sim_totals *totals,
     return finish(totals, why);
 }
 
-/* A change that is over: the members do not wait for its end, and a late yes does not count for the
- * next one. */
+/* After a change is refused, the members do not wait for it to finish, and a late approval does
+ * not apply to the next change. */
 static bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     start(seed, loud, 7);
@@ -729,14 +735,16 @@ static bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *tot
     run(5000);
     add_and_wait(1);
     add_and_wait(2);
-    /* One in another federation says no at once, while the others still try to reach it. */
+    /* A DC in another federation refuses immediately, while the others are still trying to reach
+     * it. */
     fed.dcs[0].is_near = fed.dcs[3].is_near = true;
     add_and_wait(3);
     run(fed.world.now + 1500);
     if (!strstr(fed.answer, "already in a federation") || fed.dcs[1].record.state != HM_DC_MEMBER) {
         sim_fail(&fed.world, "%s; dc01 is in state %u", fed.answer, fed.dcs[1].record.state);
     }
-    /* One member says no, while the other one writes its promise, and the new one only later. */
+    /* One member refuses while the second member is writing its promise. The new DC writes its
+     * promise only later. */
     fed.dcs[2].still_until = fed.world.now + 1000;
     fed.dcs[5].still_until = fed.world.now + 2400;
     fed.dcs[6].still_until = fed.world.now + 12000;
@@ -750,8 +758,8 @@ static bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *tot
     if (!strstr(fed.answer, "dc06 does not respond")) {
         sim_fail(&fed.world, "%s", fed.answer);
     }
-    /* A member does not hear that the change is over. The next one replaces it there, although the
-     * clock of its DC was set back. */
+    /* A member misses the end of a change. The next change replaces it on that member, although
+     * the clock of the proposing DC was turned back. */
     fed.dcs[6].still_until = fed.world.now + 9000;
     add_dc(&fed.dcs[0], 6);
     run(fed.world.now + 1000);
@@ -762,7 +770,7 @@ static bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *tot
     if (!strstr(fed.answer, "dc02, dc05")) {
         sim_fail(&fed.world, "after the clock was set back: %s", fed.answer);
     }
-    /* Two have taken each other for lost: that one refuses the other changes neither. */
+    /* Two DCs have declared each other lost. A refusal between them changes neither DC. */
     fed.dcs[3].cut_until = fed.world.now + 5000;
     run(fed.world.now + 4000);
     command(&fed.dcs[3], HM_DC_REMOVE, "1 dc04");
@@ -780,7 +788,7 @@ static bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *tot
     return finish(totals, why);
 }
 
-/* Expects that the GIP leads from the first DC to another one for some time. */
+/* Checks that, as seen from the first DC, the GIP points to DC `to` for `time` milliseconds. */
 static void expect_gip(uint8_t to, hm_ms time, const char *when)
 {
     for (hm_ms end = fed.world.now + time; fed.world.now < end && !fed.world.failed;) {
@@ -791,8 +799,8 @@ static void expect_gip(uint8_t to, hm_ms time, const char *when)
     }
 }
 
-/* Visitors of a GIP are not sent to and fro with each short failure: who returns has to stay for
- * ten seconds before he gets them back. */
+/* A GIP must not flap with each brief failure. A DC that returns must stay up for ten seconds
+ * before it receives clients again. */
 static bool scenario_dc_returns(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     start(seed, loud, 3);

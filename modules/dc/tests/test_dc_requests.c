@@ -1,4 +1,4 @@
-/* Requests to the dc role, in a simulated cluster. */
+/* Tests requests to the dc role in a simulated cluster. */
 #include "modules/dc/dc.h"
 #include "tests/unit/secure_world.h"
 
@@ -8,7 +8,7 @@ TEST(test_questions_of_another_dc)
 {
     struct cluster cluster = {0};
     struct hm_module module = hm_dc_module;
-    module.init = NULL; /* it reads settings */
+    module.init = NULL; /* init would read settings */
     start_seven(&cluster);
     size_t dc = start(&cluster, "x1", &module, false);
     run_for(&cluster, 3000);

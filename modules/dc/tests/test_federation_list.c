@@ -1,11 +1,11 @@
-/* Examples of how the list of a federation changes. simulation.c has whole DCs. */
+/* Tests changes to a federation's list of data centers (DCs). simulation.c tests complete DCs. */
 #include "modules/dc/federation_list.h"
 #include "tests/unit/test.h"
 
 #include <string.h>
 
-/* Of two lists with the same number one may be forged: what it says about a DC stays in its place.
- */
+/* Of two lists with the same number, one may be forged. A forged list must not affect the
+ * entries of other DCs. */
 TEST(test_a_forged_list_is_longer)
 {
     struct hm_dc_site sites[3] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
@@ -20,7 +20,7 @@ TEST(test_a_forged_list_is_longer)
     assert_string_equal(sites[0].name.text, "a");
     assert_int_equal(sites[2].name.size, 0);
 
-    /* Nor does a name come in that a shell would carry out. */
+    /* A name with shell metacharacters is also rejected. */
     HM_LOCAL(hm_arena, arena);
     list.number = 3;
     own.list.federation = list.federation = 1;
@@ -28,11 +28,11 @@ TEST(test_a_forged_list_is_longer)
     hm_dc_receive_reply(&own, &sites[1].name, &list, &arena);
     assert_int_equal(own.list.number, 2);
 
-    /* Nor a name twice, which no command would remove. */
+    /* So is a duplicate name, which no command could remove. */
     forged[0].name = forged[1].name;
     assert_true(hm_dc_is_forged(&list));
 
-    /* Nor one after which no other would ever count. */
+    /* So is a list whose number is so high that no later list could supersede it. */
     own.name = sites[0].name;
     list = (struct hm_dc_list){1, HM_DC_NO_LIST - 1, sites[1].name, sites, 2};
     hm_dc_receive_reply(&own, &sites[1].name, &list, &arena);
@@ -42,8 +42,8 @@ TEST(test_a_forged_list_is_longer)
     assert_int_equal(own.list.number, 2 + HM_DC_LOST);
 }
 
-/* Two DCs have taken each other for lost. When one has left, to come in again, the list of the
- * other one counts, whatever its number is. */
+/* Two DCs have declared each other lost. When one DC leaves in order to rejoin, it accepts the
+ * other DC's list, regardless of the list's number. */
 TEST(test_two_find_together_again)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
@@ -56,7 +56,8 @@ TEST(test_two_find_together_again)
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
     assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
-    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena); /* which does not name it yet */
+    /* This list does not include the DC yet. */
+    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena);
     assert_int_equal(own.state, HM_DC_INVITED);
     ask.list.number++;
     ask.list.sites_count++;
@@ -64,8 +65,8 @@ TEST(test_two_find_together_again)
     assert_int_equal(own.state, HM_DC_MEMBER);
 }
 
-/* Two DCs have taken each other for lost. One asks to add the other, which refuses: whose list is
- * higher does not matter then. A DC of the own list does remove this one. */
+/* Two DCs have declared each other lost. One requests to add the other, which refuses,
+ * regardless of whose list has the higher number. Only a DC in this DC's own list can remove it. */
 TEST(test_a_refusal_removes_nobody)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
@@ -87,7 +88,7 @@ TEST(test_a_refusal_removes_nobody)
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
-/* An invitation that comes to nothing leaves the name, and lists bring nobody back later. */
+/* After a withdrawn invitation, the DC keeps its name, and later lists do not bring it back. */
 TEST(test_an_invitation_is_withdrawn)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
@@ -109,7 +110,7 @@ TEST(test_an_invitation_is_withdrawn)
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
-/* DCs that are named twice count once when the others have to be more than half. */
+/* A DC that is listed twice counts once when checking that the remaining DCs are a majority. */
 TEST(test_twice_is_not_two)
 {
     struct hm_dc_site sites[4] = {{.name = hm_name_of("a")},
@@ -127,14 +128,15 @@ TEST(test_twice_is_not_two)
                                 &arena, &why),
                      HM_DENIED);
     assert_string_equal(hm_buf_text(&why), "d is specified twice");
-    /* Nor do two of four go on alone: the other two may do the same. */
+    /* Two of four DCs cannot continue alone either, because the other two might do the same. */
     assert_int_equal(hm_dc_plan(&own,
                                 &(struct hm_dc_change){.gone = gone, .gone_count = 2, .lost = true},
                                 &arena, &why),
                      HM_DENIED);
 }
 
-/* Messages may come late and twice: what a DC has asked before does not undo what it asks now. */
+/* Messages may be delayed or duplicated. A DC's earlier request must not undo its current
+ * request. */
 TEST(test_an_older_change_counts_no_more)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
@@ -157,7 +159,7 @@ TEST(test_an_older_change_counts_no_more)
     assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
 
-    /* Of two changes at the same time one counts everywhere. */
+    /* Of two concurrent changes, the same change wins everywhere. */
     ask.list.by = sites[1].name;
     hm_dc_receive_reply(&own, &sites[0].name, &ask.list, &arena);
     assert_string_equal(own.list.by.text, "b");
@@ -166,8 +168,8 @@ TEST(test_an_older_change_counts_no_more)
     assert_string_equal(own.list.by.text, "b");
 }
 
-/* A DC that leaves has the list until another one has it, and what it left before does not come
- * back. */
+/* A leaving DC keeps the list until another DC has received it. Lists that the DC left earlier
+ * are not restored. */
 TEST(test_who_leaves_has_told_others)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
@@ -193,7 +195,7 @@ TEST(test_who_leaves_has_told_others)
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
-/* Who has left without the others comes back only when one of them invites it. */
+/* A DC that left without the others' approval rejoins only when one of them invites it. */
 TEST(test_lists_do_not_bring_back)
 {
     struct hm_dc_site sites[3] = {

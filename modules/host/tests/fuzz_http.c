@@ -1,5 +1,5 @@
-/* Fuzzes the parser for HTTP answers of health checks: the result must be the same in one piece and
- * in several. The first byte is the size of the pieces. */
+/* Fuzzes the HTTP response parser of health checks. The result must be the same whether the
+ * response arrives whole or in chunks. The first input byte is the chunk size. */
 #include "core/base/assert.h"
 #include "modules/host/check_http.h"
 

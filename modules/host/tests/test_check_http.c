@@ -1,4 +1,4 @@
-/* The parser for HTTP answers to health checks, in one piece and byte by byte. */
+/* Tests the HTTP response parser of health checks, with whole responses and byte by byte. */
 #include "modules/host/check_http.h"
 #include "tests/unit/test.h"
 
@@ -28,7 +28,7 @@ TEST(answers)
     static const struct {
         const char *text;
         enum hm_http_progress progress;
-        uint16_t status; /* of DONE */
+        uint16_t status; /* HTTP status, if `progress` is DONE */
     } rows[] = {
         {"HTTP/1.1 200 OK\r\nA: b\r\n\r\n", HM_HTTP_DONE, 200},
         {"HTTP/1.0 404 Not Found\n\n", HM_HTTP_DONE, 404},
@@ -64,7 +64,7 @@ TEST(answers)
     }
 }
 
-/* However long it goes on, and also when it is made of interim answers. */
+/* An endless header is rejected, even if it consists of interim (1xx) responses. */
 TEST(a_header_has_an_end)
 {
     static const char *const pieces[] = {"X-Header: and on\r\n", "HTTP/1.1 100 Continue\r\n\r\n"};

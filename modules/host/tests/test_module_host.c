@@ -1,4 +1,4 @@
-/* Role host: published configs, refusals and restarts. */
+/* Tests the host role: published configs, rejected requests and restarts. */
 #include "modules/host/host.h"
 #include "modules/host/tests/host_steps.h"
 
@@ -100,7 +100,7 @@ TEST(announces_with_reasons)
     assert_int_equal(ctx.seq, 1);
     announce_for(&ctx, "api", 90, 0, "API.example");
     expect_services(&ctx, "web:80, api:90 api.example");
-    /* Said again: no other service, and no news. */
+    /* A repeated announcement adds no service and publishes no change. */
     announce_for(&ctx, "api", 90, 0, "api.example");
     assert_string_equal(fixture_text(&ctx.answer), "report 2 127.0.0.1:90");
     announce(&ctx, "api", 90);
@@ -108,7 +108,7 @@ TEST(announces_with_reasons)
     fixture_fini(&ctx);
 }
 
-/* A host with as many services as it can have still replaces each. */
+/* A host at its service limit can still replace each of its services. */
 TEST(replaces_one_of_the_most)
 {
     struct hm_module_ctx ctx;
@@ -144,9 +144,10 @@ TEST(withdraws_what_was_announced)
     withdraw(&ctx, "api", 91);
     expect_services(&ctx, "web:80, api:90, api:92");
     withdraw(&ctx, "api", 0);
-    assert_null(strstr(fixture_text(&ctx.answer), ":9")); /* several have gone: no single address */
+    /* Several were withdrawn, so no address is shown. */
+    assert_null(strstr(fixture_text(&ctx.answer), ":9"));
     expect_services(&ctx, "web:80");
-    /* What the file has of the same name stays. */
+    /* A service of the same name in the configuration file remains. */
     announce(&ctx, "web", 9001);
     withdraw(&ctx, "web", 0);
     assert_non_null(strstr(fixture_text(&ctx.answer), "127.0.0.1:9001"));
@@ -173,7 +174,7 @@ TEST(announcements_survive_without_ttl)
     fixture_init(&again, &hm_host_module, true);
     hm_buf_append(&again.kept, ctx.kept.data, ctx.kept.size);
     fixture_fini(&ctx);
-    /* The file has one of them by now. */
+    /* The configuration file now defines one of the announced services. */
     assert_int_equal(fixture_start(&again, NEEDED "services: [{name: web, port: 80}]\n", &error),
                      HM_OK);
     expect_services(&again, "web:80, api:90 api.example");
@@ -203,7 +204,7 @@ TEST(only_what_the_log_granted_is_requested)
     refuse(&ctx, &refusals);
     expect_services(&ctx, "web:81, web:80 theirs.example ours.example");
     uint64_t seq = ctx.seq;
-    refuse(&ctx, &refusals); /* no news, and no loop */
+    refuse(&ctx, &refusals); /* no new config, so no loop */
     assert_int_equal(ctx.seq, seq);
     refuse(&ctx, &(struct hm_refusals){&(struct hm_claim_refusal){{0}}, 1});
     ctx.module->status(&ctx);
@@ -218,7 +219,7 @@ TEST(only_what_the_log_granted_is_requested)
     assert_int_equal(fixture_start(&again, NEEDED, &error), HM_OK);
     expect_services(&again, "web:81, web:80 theirs.example ours.example");
     fixture_fini(&again);
-    /* One that is granted stands alone again. */
+    /* Once the new virtual host is granted, it replaces the previous ones. */
     announce_for(&ctx, "web", 80, 0, "new.example");
     expect_services(&ctx, "web:81, web:80 new.example");
     fixture_fini(&ctx);
@@ -241,7 +242,8 @@ TEST(a_ttl_ends_an_announcement)
     fixture_advance(&ctx, 21000);
     expect_services(&ctx, "");
     assert_true(ctx.wake_at == HM_NEVER);
-    /* One that had a ttl and is announced without one stays, and is kept. */
+    /* A service that had a TTL and is announced again without one no longer expires, and is
+     * persisted. */
     announce_for(&ctx, "api", 90, 1, NULL);
     size_t kept = ctx.kept.size;
     announce(&ctx, "api", 90);
@@ -297,7 +299,7 @@ TEST(an_address_of_its_own_makes_another_instance)
     announce_at(&ctx, "web", 80, "10.0.0.8");
     expect_services(&ctx, "web:80 at 2001:db8::7, web:80, web:80 at 10.0.0.7, web:80 at 10.0.0.8");
     change(&ctx, "10.0.0.7", HM_DRAIN);
-    change(&ctx, "127.0.0.1", HM_DRAIN); /* that of the host */
+    change(&ctx, "127.0.0.1", HM_DRAIN); /* the host's own address */
     change(&ctx, "127.0.0.1", HM_UNDRAIN);
     fixture_init(&again, &hm_host_module, true);
     hm_buf_append(&again.kept, ctx.kept.data, ctx.kept.size);
@@ -313,7 +315,7 @@ TEST(an_address_of_its_own_makes_another_instance)
                         "NOT_FOUND: service 'web' on port 80 is not registered on this host; "
                         "registered services: web:80, "
                         "web:80 at 10.0.0.7");
-    /* An address alone does not mean all services. */
+    /* An address without a service name does not select all services. */
     struct hm_message all = HM_MSG(change_instance, .what = HM_DRAIN, .address = ctx.config.addr);
     assert_int_equal(fixture_request(&again, NULL, &all), HM_OK);
     assert_non_null(strstr(fixture_text(&again.answer), "NOT_FOUND"));
@@ -323,7 +325,7 @@ TEST(an_address_of_its_own_makes_another_instance)
     fixture_fini(&ctx);
 }
 
-/* Nobody but root has the node check and advertise other machines. */
+/* Only root can make the node check and advertise the addresses of other machines. */
 TEST(only_root_gives_addresses)
 {
     static const char *const wrong[] = {"0.0.0.0",     "::",     "224.0.0.1", "ff02::1",
@@ -353,7 +355,7 @@ TEST(only_root_gives_addresses)
     fixture_fini(&ctx);
 }
 
-/* Only an autoscaler may drain the host from elsewhere. */
+/* Only an autoscaler may drain the host remotely. */
 TEST(autoscalers_drain_the_host)
 {
     struct hm_module_ctx ctx;
@@ -380,8 +382,8 @@ TEST(autoscalers_drain_the_host)
     fixture_fini(&ctx);
 }
 
-/* Also one that a script announces anew after the restart, and after a drain of all what comes
- * later. */
+/* This includes a service that a script announces again after the restart and, after a drain of
+ * all services, any service added later. */
 TEST(drained_is_drained_after_a_restart)
 {
     static const char yaml[] = NEEDED "services: [{name: web, port: 80}, {name: api, port: 90}]\n";
@@ -403,7 +405,7 @@ TEST(drained_is_drained_after_a_restart)
                                          : "web:80 *, api:90, job:1 *, new:2 *");
         fixture_fini(&again);
     }
-    /* But what the unit drains because the machine is shut down is served after the boot. */
+    /* A drain that the systemd unit starts during shutdown does not persist after the reboot. */
     char directory[] = "/tmp/hivemind-XXXXXX";
     char file[60];
     snprintf(file, sizeof file, "%s/machine-ends", mkdtemp(directory));
@@ -433,7 +435,7 @@ TEST(a_reload_changes_the_services)
     fixture_fini(&ctx);
 }
 
-/* All of them, each at its place: a reload is given no file that has one. */
+/* Every error is reported with its position, so that a reload never receives an invalid file. */
 TEST(every_finding_is_reported)
 {
     struct hm_module_ctx ctx;
@@ -461,7 +463,7 @@ TEST(every_finding_is_reported)
     fixture_fini(&ctx);
 }
 
-/* What is refused changes nothing: neither the service nor what it had before. */
+/* A rejected announcement changes neither the service nor its previous settings. */
 TEST(outside_of_all_zones_nothing_changes)
 {
     struct hm_module_ctx ctx;
@@ -497,7 +499,7 @@ TEST(what_is_announced_for_a_time_stays_over_a_restart)
         ctx.boot_before = starts[i].boot_before;
         assert_int_equal(fixture_start(&ctx, NEEDED, &error), HM_OK);
         fixture_advance(&ctx, ctx.now + 50);
-        assert_int_equal(ctx.seq, 0); /* what others know of it holds */
+        assert_int_equal(ctx.seq, 0); /* the previously published config remains valid */
         ctx.joined = starts[i].joined;
         fixture_advance(&ctx, ctx.now + 50);
         expect_services(&ctx, starts[i].services);
@@ -508,7 +510,7 @@ TEST(what_is_announced_for_a_time_stays_over_a_restart)
     fixture_fini(&before);
 }
 
-/* What says nothing has 1, as a server in nginx; on the wire 100, as it was in release 0.1. */
+/* The default weight is 1, as for an nginx server. On the wire it is 100, as in release 0.1. */
 TEST(weights_begin_at_one)
 {
     struct hm_module_ctx ctx;
@@ -519,8 +521,7 @@ TEST(weights_begin_at_one)
     fixture_fini(&ctx);
 }
 
-/* A container `name` with port `port` at this address; a port of 0 is one of another container. */
-/* Release 0.5 has served it, and it would count as closed after the upgrade. */
+/* Release 0.5 served such a port, so it must not count as closed after an upgrade. */
 TEST(a_port_that_is_open_in_one_of_two_families_is_open)
 {
     struct hm_module_ctx ctx, after;
@@ -535,7 +536,7 @@ TEST(a_port_that_is_open_in_one_of_two_families_is_open)
     fixture_init(&after, &hm_host_module, true);
     hm_buf_append(&after.passed, ctx.passed.data, ctx.passed.size);
     assert_int_equal(fixture_start(&after, file, &(struct hm_buf){0}), HM_OK);
-    expect_services(&after, "shop:81 x"); /* only a port that was seen open closes */
+    expect_services(&after, "shop:81 x"); /* only a port once seen open can be closed */
     fixture_fini(&after);
     fixture_fini(&ctx);
 }

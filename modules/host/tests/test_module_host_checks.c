@@ -1,4 +1,4 @@
-/* Role host: how its services are checked, and what the results mean. */
+/* Tests the health checks of the host role, and how their results affect services. */
 #include "modules/host/host.h"
 #include "modules/host/tests/host_steps.h"
 
@@ -9,7 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* A listening socket on loopback, and its port. */
+/* Returns a listening socket on loopback, and stores its port in `*port`. */
 static int listen_on(uint16_t *port)
 {
     struct sockaddr_in addr = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -25,7 +25,7 @@ static int listen_on(uint16_t *port)
     return fd;
 }
 
-/* The next check runs, to its end. */
+/* Runs the next check to completion. */
 static void check_once(struct hm_module_ctx *ctx)
 {
     fixture_advance(ctx, ctx->now + 1000);
@@ -33,7 +33,7 @@ static void check_once(struct hm_module_ctx *ctx)
     fixture_advance(ctx, ctx->now);
 }
 
-/* Looks as often as it takes until a port that is closed has failed. */
+/* Advances time by `time` milliseconds, running every port check that falls due. */
 static void look_for(struct hm_module_ctx *ctx, hm_ms time)
 {
     for (hm_ms end = ctx->now + time; ctx->wake_at <= end;) {
@@ -47,9 +47,9 @@ static void look_for(struct hm_module_ctx *ctx, hm_ms time)
     }
 }
 
-/* Without a check a service is served at once. When its port was open, and is closed for longer
- * than a program takes to start again, it has failed: also after a restart of the node, and when it
- * is announced again. */
+/* A service without a check is served immediately. It fails if its port was open and then stays
+ * closed for longer than an application needs to restart. This also holds after a node restart
+ * and after a repeated announcement. */
 /* Starts the node again, with the files that it has written. */
 static void restart_node(struct hm_module_ctx *ctx)
 {
@@ -96,7 +96,8 @@ TEST(a_closed_port_has_failed)
     fixture_fini(&ctx);
 }
 
-/* Also when a reload changes the address, and so begins another check. */
+/* A closed port also fails after a reload that changes the address and therefore starts a new
+ * check. */
 TEST(a_closed_port_has_failed_after_a_reload)
 {
     struct hm_module_ctx ctx;
@@ -142,7 +143,7 @@ TEST(an_announcement_has_a_check)
     }
 }
 
-/* The service network of the machine gets other addresses. */
+/* The machine's service addresses change. */
 TEST(an_announcement_is_checked_at_the_new_address)
 {
     struct hm_module_ctx ctx;
@@ -163,7 +164,7 @@ TEST(an_announcement_is_checked_at_the_new_address)
     fixture_fini(&ctx);
 }
 
-/* A program may have itself asked at the loopback address; an image may have nobody asked there. */
+/* An application may request a check on the loopback address, but a container label may not. */
 TEST(a_label_has_no_check_on_the_loopback_address)
 {
     struct hm_label tags[] = {{hm_name_of("check=told id=container a")},
@@ -176,7 +177,8 @@ TEST(a_label_has_no_check_on_the_loopback_address)
     }
 }
 
-/* What it writes tells why; one that hangs is ended with all that it has started. */
+/* The command's output gives the reason for a failure. A hung command is killed with all its
+ * children. */
 TEST(a_command_is_a_check)
 {
     static const struct {
@@ -203,7 +205,7 @@ TEST(a_command_is_a_check)
         start(&ctx, yaml);
         fixture_advance(&ctx, ctx.now);
         bool hangs = i == sizeof cases / sizeof *cases - 1;
-        while (!hangs && ctx.wake_at > ctx.now) { /* its output may be seen before its end */
+        while (!hangs && ctx.wake_at > ctx.now) { /* the output may arrive before the exit */
             fixture_poll(&ctx, -1);
         }
         fixture_advance(&ctx, ctx.now + 900);
@@ -214,7 +216,7 @@ TEST(a_command_is_a_check)
     }
 }
 
-/* The next one is due at the moment when the first is killed. */
+/* The next check is due at the moment when the first check is killed. */
 TEST(a_command_that_times_out_fails_once)
 {
     struct hm_module_ctx ctx;
@@ -232,10 +234,11 @@ static size_t count_running(const struct hm_module_ctx *ctx)
     for (size_t i = 0; i < FIXTURE_WATCHES_MAX; i++) {
         count += ctx->watches[i].fd >= 0;
     }
-    return (count + 1) / 2; /* a command's output, which may be seen first, and its end */
+    return (count + 1) / 2; /* each command has two watches: its output and its exit */
 }
 
-/* The first checks come at once. Later ones are spread, so that they do not delay each other. */
+/* The first checks run immediately. Later checks are staggered, so that they do not delay each
+ * other. */
 TEST(checks_are_spread)
 {
     struct hm_module_ctx ctx;
@@ -264,8 +267,8 @@ TEST(checks_are_spread)
     fixture_fini(&ctx);
 }
 
-/* The application was stopped while it was drained: it gets traffic, and the command its answer,
- * when a check that began since has passed. */
+/* The application was stopped while it was drained. It receives traffic, and the undrain command
+ * returns, only after a new check has passed. */
 TEST(undrained_is_what_passes)
 {
     struct hm_module_ctx ctx;
@@ -324,7 +327,7 @@ TEST(a_tcp_check_fails_and_recovers)
     check_once(&ctx);
     snprintf(expected, sizeof expected, "web:%u +", port);
     expect_services(&ctx, expected);
-    /* Nobody listens: passing until the third failure. */
+    /* Nothing listens, but the service passes until the third failure. */
     close(fd);
     check_once(&ctx);
     check_once(&ctx);
@@ -334,7 +337,8 @@ TEST(a_tcp_check_fails_and_recovers)
     snprintf(expected, sizeof expected, "web:%u -", port);
     expect_services(&ctx, expected);
     assert_non_null(strstr(fixture_text(&ctx.logs), "refused"));
-    /* Back: the second pass counts, and a failure between would start anew. */
+    /* The service recovers on the second consecutive pass. A failure in between would reset the
+     * count. */
     fd = listen_on(&port);
     check_once(&ctx);
     expect_services(&ctx, expected);
@@ -373,7 +377,8 @@ TEST(unchecked_without_sockets)
     fixture_fini(&ctx);
 }
 
-/* A node that is restarted goes on where it was, if it is still the member that it was. */
+/* A restarted node resumes with its previous check results, provided that it is still the same
+ * member. */
 TEST(what_passed_stays_served_over_a_restart)
 {
     char yaml[256];
@@ -397,7 +402,7 @@ TEST(what_passed_stays_served_over_a_restart)
         fixture_advance(&ctx, ctx.now + 50);
         announce(&ctx, "job", 1);
         withdraw(&ctx, "job", 1);
-        assert_int_equal(ctx.seq, 0); /* what others know of it holds */
+        assert_int_equal(ctx.seq, 0); /* the previously published config remains valid */
         ctx.joined = joined;
         fixture_advance(&ctx, ctx.now + 50);
         snprintf(expected, sizeof expected, "web:%u %c", port, joined == 7 ? '+' : '?');
@@ -407,7 +412,8 @@ TEST(what_passed_stays_served_over_a_restart)
         }
         snprintf(expected, sizeof expected, "web:%u %c", port, joined == 7 ? '-' : '?');
         expect_services(&ctx, expected);
-        /* So does one that failed, which is served where no other is healthy. */
+        /* A failing state also survives the restart. Such a service is used only if no instance
+         * is healthy. */
         struct hm_module_ctx after;
         fixture_init(&after, &hm_host_module, true);
         hm_buf_append(&after.passed, ctx.passed.data, ctx.passed.size);
@@ -420,8 +426,8 @@ TEST(what_passed_stays_served_over_a_restart)
     fixture_fini(&before);
 }
 
-/* What a program says of itself counts from the start of the node on, also while that is not let in
- * yet. */
+/* Health that an application reports takes effect as soon as the node starts, even before the
+ * node is admitted. */
 TEST(a_program_that_fails_during_a_restart_has_failed)
 {
     struct hm_label tag = {hm_name_of("check=told every=90000 id=a")};
@@ -445,16 +451,16 @@ TEST(a_program_that_fails_during_a_restart_has_failed)
     fixture_fini(&ctx);
 }
 
-/* One check from its start to its end, answered with `answer`. */
+/* Runs one HTTP check to completion, responding with `answer`. */
 static void http_check_once(struct hm_module_ctx *ctx, int listening, const char *answer)
 {
     char requested[1024];
-    if (ctx->watches[0].fd < 0) { /* the first one begins with the node */
+    if (ctx->watches[0].fd < 0) { /* the first check starts with the node */
         fixture_advance(ctx, ctx->now + 1000);
     }
     int fd = -1;
     while (fd < 0) {
-        /* The fixture's poll returns as well when somebody connects. */
+        /* The fixture's poll also returns when a client connects. */
         fixture_poll(ctx, listening);
         fixture_advance(ctx, ctx->now);
         fd = accept4(listening, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -511,7 +517,7 @@ TEST(an_http_check_reads_the_status)
             fail_msg("not logged: %s", rows[i].logged);
         }
     }
-    /* Connected, but nobody answers. */
+    /* The connection succeeds, but there is no response. */
     fixture_advance(&ctx, ctx.now + 1000);
     fixture_poll(&ctx, fd);
     fixture_advance(&ctx, ctx.now);
@@ -519,7 +525,7 @@ TEST(an_http_check_reads_the_status)
     snprintf(expected, sizeof expected, "web:%u shop.example -", port);
     expect_services(&ctx, expected);
     assert_non_null(strstr(fixture_text(&ctx.logs), "timed out"));
-    /* And in the middle of one it ends. */
+    /* Shut down in the middle of a check. */
     fixture_advance(&ctx, ctx.now + 1000);
     fixture_fini(&ctx);
     close(fd);

@@ -1,4 +1,4 @@
-/* Parsing and searching a hosts file. */
+/* Tests parsing and searching a hosts file. */
 #include "modules/hosts/hosts_table.h"
 #include "tests/unit/test.h"
 

@@ -1,6 +1,6 @@
-/* Fuzzes requests to the HTTP API: a line "METHOD TARGET", then a body. Accepted parameters must
- * have the types of the route, and a refusal must have a sentence. Also parses the input as a file
- * of tokens. */
+/* Fuzzes HTTP API requests. The input is a line "METHOD TARGET", followed by a body. Accepted
+ * parameters must have the types that the route declares, and a rejection must have an error
+ * message. Also parses the input as a token file. */
 #include "core/base/assert.h"
 #include "modules/http/api.h"
 #include "modules/http/tests/http_routes.h"

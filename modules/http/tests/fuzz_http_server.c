@@ -1,7 +1,7 @@
-/* Fuzzes the HTTP server as a whole, with libmicrohttpd: what a client sends in pieces, with
- * several requests in a row, event streams and half-closed connections. The first byte is the size
- * of the pieces, the second the seed of the node's answers. The server must answer with HTTP alone,
- * and go on to answer others. */
+/* Fuzzes the whole HTTP server, including libmicrohttpd, with fragmented and pipelined requests,
+ * event streams and half-closed connections. The first input byte is the fragment size, and the
+ * second seeds the node's replies. The server must send only HTTP responses, and must keep
+ * serving other clients. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "modules/http/api.h"
@@ -25,7 +25,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static struct hm_http_api api;
-static struct hm_random random_bytes; /* of the HTTP thread while it answers */
+static struct hm_random random_bytes; /* used by the HTTP thread while it handles a request */
 static unsigned requested;
 
 /* ---- the node ---- */
@@ -137,7 +137,7 @@ static void start_server(void)
                                    &error) != NULL);
 }
 
-/* Reads what there is; false: the server has closed the connection. */
+/* Reads the available bytes. Returns false if the server has closed the connection. */
 static bool hear(int fd, int wait_ms, struct hm_buf *reply_text)
 {
     struct pollfd server = {.fd = fd, .events = POLLIN};
@@ -152,8 +152,8 @@ static bool hear(int fd, int wait_ms, struct hm_buf *reply_text)
     return true;
 }
 
-/* Sends bytes in pieces over a connection of its own, and closes its half. Returns what came back.
- */
+/* Sends `data` in pieces over a new connection, half-closes the connection, and returns the
+ * response. */
 static struct hm_buf talk(const uint8_t *data, size_t size, size_t piece, int wait_ms)
 {
     struct hm_buf reply_text = {0};
@@ -170,7 +170,7 @@ static struct hm_buf talk(const uint8_t *data, size_t size, size_t piece, int wa
     for (int waited = 0; waited < wait_ms && open && (open = hear(fd, BEAT_MS, &reply_text));
          waited += BEAT_MS) {
         hm_http_feed_notify(&api.feed,
-                            HM_HTTP_FEED_BEATS); /* streams look for their clients then */
+                            HM_HTTP_FEED_BEATS); /* makes streams detect closed clients */
     }
     close(fd);
     HM_ASSERT(reply_text.size == 0 ||
@@ -187,9 +187,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!api.node) {
         start_server();
     }
-    hm_random_init(&random_bytes, data[1]); /* no request runs */
+    hm_random_init(&random_bytes, data[1]); /* no request is in flight */
     requested = 0;
-    /* libmicrohttpd may not see at once that the client of half a request has left. */
+    /* libmicrohttpd may not notice immediately that a client left after half a request. */
     struct hm_buf reply_text = talk(data + 2, size - 2, (size_t)data[0] * 16 + 1, LINGER_MS);
     hm_buf_fini(&reply_text);
     reply_text = talk((const uint8_t *)last, sizeof last - 1, sizeof last, ANSWERED_MS);

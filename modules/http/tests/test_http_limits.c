@@ -1,5 +1,5 @@
-/* What one request of the HTTP API may have a node keep in memory. The node is played here: it
- * answers at once. */
+/* Tests the limits on the memory that one HTTP API request can make a node use. A fake node
+ * replies immediately. */
 #include "core/base/memory.h"
 #include "modules/http/api.h"
 #include "modules/http/module_route.h"
@@ -17,7 +17,7 @@
 #define EVENT_BYTES (100u << 10)
 
 static struct hm_http_api api;
-static struct sockaddr_un name = {.sun_family = AF_UNIX}; /* the kernel chooses it */
+static struct sockaddr_un name = {.sun_family = AF_UNIX}; /* the kernel chooses the name */
 static socklen_t name_size = sizeof name.sun_family;
 
 /* ---- the routes of a module ---- */
@@ -162,7 +162,7 @@ TEST(test_the_scope_must_cover_every_subject)
     assert_int_equal(status_of_write(""), 403);
 }
 
-/* The node answers faster than the HTTP thread makes JSON of it. */
+/* The node replies faster than the HTTP thread can convert the replies to JSON. */
 TEST(test_replies)
 {
     atomic_store(&api.replies_bytes, HM_HTTP_ANSWERS_BYTES_MAX);
@@ -173,7 +173,7 @@ TEST(test_replies)
     assert_int_equal(atomic_load(&api.replies_bytes), 0);
 }
 
-/* Events may be large: a page ends early, and the next one goes on there. */
+/* Large events end a page early, and the next page continues from that point. */
 TEST(test_page_of_events)
 {
     size_t pages = 0;
@@ -187,7 +187,7 @@ TEST(test_page_of_events)
         assert_true(reply_text.size < 16u << 20);
         hm_buf_fini(&reply_text);
     }
-    assert_int_equal(pages, (EVENTS + 10) / 11); /* of 1 MiB in the log */
+    assert_int_equal(pages, (EVENTS + 10) / 11); /* each page holds 1 MiB of the log */
 }
 
 static struct hm_http_server *server;

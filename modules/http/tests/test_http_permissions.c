@@ -1,4 +1,4 @@
-/* Tokens of the HTTP API: the syntax of their file, and their rights. */
+/* Tests HTTP API tokens: the syntax of the token file, and the permissions of each token. */
 #include "modules/http/permissions.h"
 #include "modules/http/request_context.h"
 #include "tests/unit/test.h"
@@ -14,7 +14,7 @@
 #define READER    "reader-0123456789abcdef"
 #define ANNOUNCER "announcer-0123456789ab"
 
-/* In place of libc's. */
+/* Overrides the libc function. */
 int gethostname(char *name, size_t size)
 {
     snprintf(name, size, "web.eu.example");
@@ -48,7 +48,7 @@ TEST(test_tokens)
     hm_http_permissions_free(rights);
 }
 
-/* Each says where, and none the token. */
+/* Each error gives the position, and never includes the token. */
 TEST(test_wrong_lines)
 {
     static const struct {
@@ -139,13 +139,13 @@ TEST(test_files)
     refuse_file("/tmp", "not a regular file");
 }
 
-/* A token with a scope gives a service the addresses of this machine alone: also where programs can
- * bind to those of others, as load balancers do. */
+/* A scoped token can register a service only at this machine's addresses, even if non-local
+ * binds are enabled, as on load balancers. */
 TEST(test_addresses_of_this_machine)
 {
     int fd =
         unshare(CLONE_NEWNET) == 0 ? open("/proc/sys/net/ipv4/ip_nonlocal_bind", O_WRONLY) : -1;
-    if (fd >= 0) { /* else what this machine has set counts */
+    if (fd >= 0) { /* otherwise, the machine's own setting applies */
         assert_int_equal(write(fd, "1", 1), 1);
         close(fd);
     }

@@ -1,4 +1,4 @@
-/* Finding the route and parameters of a request, and checks of the table of routes. */
+/* Tests route matching and parameter parsing, and validates the route table. */
 #include "core/base/memory.h"
 #include "core/conf/value.h"
 #include "modules/http/route_documentation.h"

@@ -1,4 +1,4 @@
-/* The HTTP server without a node. */
+/* Tests the HTTP server without a node. */
 #include "core/base/memory.h"
 #include "modules/http/server.h"
 #include "tests/unit/test.h"
@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #define ANSWER_BYTES (8u << 20)
-#define CLIENTS      12u /* whose answers are more than all that may be sent together */
+#define CLIENTS      12u /* together, their responses exceed the send buffer limit */
 
 static void answer_much(void *context, struct hm_http_request *request)
 {
@@ -36,7 +36,7 @@ static ssize_t fill_much(struct hm_http_request *request, char *out, size_t most
     return size ? (ssize_t)size : -1;
 }
 
-/* The same as the beginning of a stream. */
+/* Sends the same large response as the start of a stream. */
 static void stream_much(void *context, struct hm_http_request *request)
 {
     static const struct hm_http_stream stream = {"text/plain", fill_much};
@@ -64,7 +64,7 @@ static size_t read_rest(int fd)
     return total;
 }
 
-/* Clients ask for much and read nothing: their answers must not fill the memory. */
+/* Clients request large responses and never read them. The responses must not exhaust memory. */
 static void read_nothing(void (*serve)(void *, struct hm_http_request *))
 {
     static const char question[] = "GET / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";

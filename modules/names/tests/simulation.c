@@ -1,5 +1,6 @@
-/* A client of the registry of names in a simulated cluster: registers, releases and looks up names
- * on any node, retries until each request is answered, and checks the answers. */
+/* Simulates a client of the name registry. The client registers, releases and looks up names on
+ * any node of a simulated cluster, retries each request until it gets a reply, and checks the
+ * replies. */
 #include "core/base/assert.h"
 #include "modules/modules.h"
 #include "tests/sim/cluster.h"
@@ -11,10 +12,10 @@
 #define REGISTRARS      3
 #define REGISTRAR_NAMES 4
 #define LOG_NAME        "role.names"
-#define END_CALL        UINT64_MAX /* of the lookups at the end */
+#define END_CALL        UINT64_MAX /* call id of the final lookups */
 
-/* Since when a registrar holds a name for certain: from the answer that said so until it asks for
- * the name's release. */
+/* The period in which a registrar certainly holds a name: from the reply that confirms the
+ * registration until the registrar requests the release. */
 struct registrar_hold {
     bool certain;
     uint64_t since; /* counts steps of the registry's history */
@@ -24,11 +25,11 @@ struct registrar {
     struct cluster *cluster;
     size_t number;
     struct hm_id session;
-    uint64_t seq;          /* of the request on its way */
-    uint64_t attempt;      /* counts questions of all requests */
+    uint64_t seq;          /* sequence number of the request in flight */
+    uint64_t attempt;      /* counts attempts across all requests */
     uint64_t requested_at; /* step at which the request was made */
     int verb;              /* of it */
-    size_t name;           /* that it is about */
+    size_t name;           /* number of the name in the request */
     bool busy;
     bool stopped;
     uint64_t answered;
@@ -46,7 +47,7 @@ enum verb { REGISTER, RELEASE, CHECK };
 
 static void ask(struct registrar *registrar);
 
-/* ---- what is known of a name ---- */
+/* ---- known owners of names ---- */
 
 static struct hm_bytes name_of(size_t number)
 {
@@ -60,7 +61,8 @@ static struct hm_bytes owner_of(size_t number)
     return hm_bytes_of_text(owners[number]);
 }
 
-/* Who holds it for certain since before this step; REGISTRARS: nobody. */
+/* Returns the registrar that has certainly held the name since `step` or earlier, or REGISTRARS
+ * if there is none. */
 static size_t holder_since(size_t name, uint64_t step)
 {
     for (size_t i = 0; i < REGISTRARS; i++) {
@@ -72,8 +74,8 @@ static size_t holder_since(size_t name, uint64_t step)
     return REGISTRARS;
 }
 
-/* An answer says that it is this one's (empty: nobody's); whoever has held it since before this
- * step must be the one. */
+/* Checks a reply that reports `owner` (empty: no owner). A registrar that has held the name
+ * since before `step` must be the reported owner. */
 static void check_told(struct registrar *registrar, struct hm_bytes owner, uint64_t step)
 {
     struct cluster *cluster = registrar->cluster;
@@ -85,14 +87,15 @@ static void check_told(struct registrar *registrar, struct hm_bytes owner, uint6
     }
 }
 
-/* Nobody else may hold it, not even since a moment ago: then it had to be released first. */
+/* Records a successful registration. No other registrar may hold the name, however recently it
+ * registered. */
 static void registered(struct registrar *registrar)
 {
     check_told(registrar, owner_of(registrar->number), UINT64_MAX);
     registrar->holds[registrar->name] = (struct registrar_hold){true, ++clients.step};
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
 static void ask_again(void *context, uint64_t attempt, struct hm_bytes bytes)
 {
@@ -136,7 +139,7 @@ static void encode(const struct registrar *registrar, struct hm_buf *out)
     hm_message_encode(out, &message);
 }
 
-/* To any node; one that does not run, or is paused, is a question without an answer. */
+/* Sends the request to a random node. A stopped or paused node does not reply. */
 static void ask(struct registrar *registrar)
 {
     struct cluster *cluster = registrar->cluster;
@@ -167,7 +170,7 @@ static void ask(struct registrar *registrar)
     hm_buf_fini(&body);
 }
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
 static struct hm_bytes owner_told(const struct hm_answer *answer, struct hm_arena *arena)
 {
@@ -182,7 +185,7 @@ static bool begins_with(struct hm_bytes text, const char *start)
     return text.size >= strlen(start) && memcmp(text.data, start, strlen(start)) == 0;
 }
 
-/* False: it has to be asked again. */
+/* Processes a reply. Returns false if the request must be retried. */
 static bool take(struct registrar *registrar, const struct hm_answer *answer)
 {
     struct hm_arena arena = {0};
@@ -198,14 +201,14 @@ static bool take(struct registrar *registrar, const struct hm_answer *answer)
         break;
     case HM_NAME_TAKEN:
     case HM_DENIED:
-        /* A retry may hear that it was refused when the name has another owner by now, or none. */
+        /* A retry may be rejected if the name now has a different owner, or no owner. */
         if (owner.size && hm_bytes_equal(owner, owner_of(registrar->number))) {
             sim_fail(&registrar->cluster->world, "registrar %zu is refused its own name",
                      registrar->number);
         }
         break;
     case HM_NOT_FOUND:
-        /* Also said where no node with the role is known (yet). */
+        /* This status is also returned if no node with the role is known yet. */
         if (registrar->verb == CHECK && begins_with(answer->reason, "nobody has registered")) {
             check_told(registrar, (struct hm_bytes){0}, registrar->requested_at);
         }
@@ -267,7 +270,7 @@ static void registrars_start(struct cluster *cluster)
         struct registrar *registrar = &clients.registrars[i];
         registrar->cluster = cluster;
         registrar->number = i;
-        /* A UUID of version 7, of the moment that its clock shows. */
+        /* A version 7 UUID with the client's current time. */
         for (size_t at = 0; at < 6; at++) {
             registrar->session.bytes[at] =
                 (uint8_t)((CLUSTER_WALL_START_MS + world->now) >> (40 - 8 * at));
@@ -277,7 +280,7 @@ static void registrars_start(struct cluster *cluster)
     }
 }
 
-/* Asks for every name, without waiting for what is on its way. */
+/* Looks up every name, without waiting for requests in flight. */
 static void registrars_check_end(struct cluster *cluster)
 {
     for (size_t i = 0; i < REGISTRARS; i++) {

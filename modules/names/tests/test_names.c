@@ -1,5 +1,5 @@
-/* Role names: the map compared with a simple one, the decisions of the state machine, snapshots,
- * and invalid input. */
+/* Tests the names role: the map (against a reference implementation), the state machine,
+ * snapshots and invalid input. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "core/base/utf8.h"
@@ -19,7 +19,7 @@ struct plain {
     bool there[KEYS];
     uint64_t index[KEYS];
     size_t count;
-    size_t seen; /* while walking: the next key must not be below */
+    size_t seen; /* during iteration: lower bound for the next key */
     size_t visited;
 };
 
@@ -83,7 +83,8 @@ TEST(the_map_is_a_map)
     struct names_map map = {0};
     struct hm_random random;
     hm_random_init(&random, 7);
-    /* In order, backwards, then at random around many and around few. */
+    /* Changes keys in ascending order, in descending order, and then randomly with many and with
+     * few entries. */
     for (size_t i = 0; i < KEYS; i++) {
         change(&map, plain, i, i + 1);
     }
@@ -148,7 +149,8 @@ static void sort_words(struct words *words)
     }
 }
 
-/* Much alike: of two letters, some as long as they may be, many the beginning of others. */
+/* Generates similar words from a two-letter alphabet. Some have the maximum length, and many are
+ * prefixes of others. */
 static void make_words(struct words *words, struct hm_random *random)
 {
     for (size_t i = 0; i < WORDS; i++) {
@@ -163,7 +165,7 @@ static void make_words(struct words *words, struct hm_random *random)
     sort_words(words);
 }
 
-/* Of all lengths, and with little in common. */
+/* Generates dissimilar words of all lengths. */
 static void make_long_words(struct words *words, struct hm_random *random)
 {
     for (size_t i = 0; i < WORDS; i++) {
@@ -249,7 +251,7 @@ TEST(names_may_be_long)
     check_words(make_long_words);
 }
 
-/* However many names it has; it goes with the last of them, whichever that is. */
+/* An owner is stored once, however many names it has, and is freed with its last name. */
 TEST(an_owner_is_kept_once)
 {
     struct names_map map = {0};
@@ -292,14 +294,15 @@ TEST(plain_text_is_told_from_other)
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_false(hm_utf8_is_plain(hm_bytes_of_text(bad[i])));
     }
-    /* A name may have it, as release 0.5 takes it; a terminal would show the rest backwards. */
+    /* Release 0.5 accepts bidirectional controls in names, and a terminal would show the
+     * remaining text reversed. */
     char text[] = "a\u202eb\u2066\u0e01";
     assert_true(hm_utf8_is_plain(hm_bytes_of_text(text)));
     hm_utf8_make_plain(text, strlen(text));
     assert_string_equal(text, "a???b???\u0e01");
 }
 
-/* ---- the machine, in a replica ---- */
+/* ---- the state machine, in a replica ---- */
 
 struct registry {
     struct names names;
@@ -397,8 +400,8 @@ TEST(a_name_has_one_owner)
     assert_int_equal(take(&registry, 0, text("db"), "bob"), HM_NAME_TAKEN);
     expect_owner(&registry, "alice", 1);
     assert_int_equal(take(&registry, 0, text("db"), "alice"), HM_OK);
-    assert_int_equal(registry.outcome.index, 1);                    /* since when it is hers */
-    assert_int_equal(take(&registry, 0, text("DB"), "bob"), HM_OK); /* bytes are compared */
+    assert_int_equal(registry.outcome.index, 1); /* the index of the original registration */
+    assert_int_equal(take(&registry, 0, text("DB"), "bob"), HM_OK); /* names are case-sensitive */
     assert_int_equal(release(&registry, 0, "db", "bob"), HM_DENIED);
     expect_owner(&registry, "alice", 1);
     assert_int_equal(check(&registry, "db"), HM_OK);
@@ -425,12 +428,12 @@ TEST(a_retry_hears_what_became_of_it)
     assert_int_equal(release(&registry, 5, "c", "x"), HM_DENIED);
     assert_int_equal(release(&registry, 6, "d", "x"), HM_NOT_FOUND);
     uint64_t entries = registry.replica.index;
-    /* Each again, the last and those before; meanwhile b is somebody else's. */
+    /* Retries the last request and earlier requests. Meanwhile, b has a new owner. */
     assert_int_equal(release(&registry, 6, "d", "x"), HM_NOT_FOUND);
     assert_int_equal(take(&registry, 0, text("b"), "y"), HM_OK);
     assert_int_equal(take(&registry, 1, text("a"), "x"), HM_OK);
     assert_int_equal(registry.outcome.index, 1);
-    assert_int_equal(take(&registry, 2, text("b"), "x"), HM_OK); /* it was */
+    assert_int_equal(take(&registry, 2, text("b"), "x"), HM_OK); /* the original result */
     assert_int_equal(take(&registry, 3, text("c"), "x"), HM_NAME_TAKEN);
     expect_owner(&registry, "y", 3);
     assert_int_equal(release(&registry, 4, "b", "x"), HM_OK);
@@ -462,7 +465,7 @@ TEST(what_is_no_name_is_refused)
         submit(&registry, 0,
                &(struct hm_message){.kind = HM_MSG_names_check, .names_check = {text("a")}}),
         HM_BAD_ARGUMENT);
-    /* A retry of what is a message, but none for names. */
+    /* Retries a valid message that is not a names request. */
     for (int i = 0; i < 2; i++) {
         assert_int_equal(submit(&registry, 10, &(struct hm_message){.kind = HM_MSG_timeout_now}),
                          HM_BAD_ARGUMENT);
@@ -470,7 +473,7 @@ TEST(what_is_no_name_is_refused)
     assert_int_equal(query(&registry, &(struct hm_message){.kind = HM_MSG_status_query}),
                      HM_BAD_ARGUMENT);
     assert_int_equal(registry.names.map.count, 1);
-    /* As if it were full: what is there stays, and can be released. */
+    /* Simulates a full registry. Existing names remain, and can be released. */
     registry.names.map.text_bytes += NAMES_BYTES_MAX;
     assert_int_equal(take(&registry, 0, text("a"), "o"), HM_FULL);
     assert_int_equal(take(&registry, 0, name, "o"), HM_OK);
@@ -584,7 +587,7 @@ TEST(bad_snapshots_change_nothing)
     }
     static const uint8_t twice[] = {2, 2, 0, 1, 'a', 0, 1, 'x', 1, 5, 0, 1, 'b', 0, 1, 'x', 2, 6};
     assert_int_equal(names_machine.install(&registry.names, (struct hm_bytes){twice, sizeof twice}),
-                     HM_BAD_BYTES); /* an owner that has a number already */
+                     HM_BAD_BYTES); /* the same owner is defined twice */
     assert_int_equal(registry.names.map.count, 40);
     for (size_t i = 0; i < 3000; i++) {
         size_t at = hm_random_below(&random, whole.size);
@@ -602,7 +605,7 @@ TEST(bad_snapshots_change_nothing)
     close_registry(&registry);
 }
 
-/* Registers what is free and releases what is not: most owners come and go with it. */
+/* Registers free names and releases taken names, which also adds and removes most owners. */
 static void change_some(struct registry *registry, struct hm_random *random, size_t count)
 {
     char name[32];
@@ -647,6 +650,7 @@ TEST(a_snapshot_in_pieces_is_of_when_it_began)
         hm_buf_fini(&now);
         hm_buf_fini(&pieces);
     }
-    assert_int_equal(registry.names.map.past != NULL, true); /* the last one: it goes with all */
+    /* The last snapshot is freed with the registry. */
+    assert_int_equal(registry.names.map.past != NULL, true);
     close_registry(&registry);
 }

@@ -1,4 +1,4 @@
-/* The table and the JSON of a page of names. */
+/* Tests the table and JSON output for a page of names. */
 #include "core/show/json.h"
 #include "modules/names/columns.h"
 #include "tests/unit/test.h"

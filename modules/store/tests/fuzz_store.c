@@ -1,6 +1,7 @@
-/* Fuzzes a replica of a dataset: what other replicas send, and what clients ask. The input is a
- * script of steps: a kind (u8), a length (u16), and so many bytes. A kind from 128 on makes the
- * message from the bytes as a seed. After each step the replica commits. */
+/* Fuzzes a dataset replica with messages from other replicas and requests from clients. The
+ * input is a sequence of steps, each with a kind (u8), a length (u16) and that many bytes. If
+ * the kind is 128 or higher, the bytes seed a generated message. The replica commits after each
+ * step. */
 #include "core/base/assert.h"
 #include "core/base/random.h"
 #include "modules/store/list_order.h"

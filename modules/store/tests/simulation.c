@@ -1,7 +1,7 @@
-/* Replicas of a dataset, each with its file in memory. They are cut off, killed, set back to an
- * older image of their disk, taken off the list and added again; their clocks differ, and messages
- * are lost, late or doubled. In the end all have to have the same rows: those that follow from all
- * writes but such that only a lost disk had. */
+/* Simulates the replicas of a dataset, each with an in-memory file. Replicas are partitioned,
+ * killed, rolled back to an older disk image, removed from the replica list and added again.
+ * Their clocks differ, and messages are lost, delayed or duplicated. All replicas must converge
+ * on the rows that result from all writes, except writes that existed only on a lost disk. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/show/json.h"
@@ -19,8 +19,8 @@
 #define REPLICAS    4u
 #define STEP_MS     3000u
 #define STEPS       900u
-#define CALM_STEP   500u /* from here on nothing fails any more */
-#define AWAY_STEPS  300u /* after so many steps a replica leaves the list */
+#define CALM_STEP   500u /* no faults from this step on */
+#define AWAY_STEPS  300u /* offline steps until a replica is removed from the list */
 #define KEYS        40u
 #define START_MS    UINT64_C(1800000000000)
 #define MESSAGES    4096u
@@ -31,25 +31,26 @@ struct node {
     struct hm_store_replica replica;
     char name[IMAGE_BYTES];
     sqlite3 *keeper; /* keeps the file in memory while it is closed */
-    sqlite3 *image;  /* an older state of it */
+    sqlite3 *image;  /* an older copy of the file */
     int64_t skew_ms;
-    uint64_t away_until; /* step */
+    uint64_t away_until; /* a step number */
     uint64_t away_since;
-    uint64_t leaves_after; /* steps away */
+    uint64_t leaves_after; /* offline steps until removal */
     uint32_t added;
     uint32_t start; /* messages to an earlier start do not arrive */
     bool listed;
-    bool asks; /* has an answer that was not the whole, or missed a push */
-    /* The writes that it really has, and had when the image was made; for the check alone. */
+    bool asks; /* must pull: it got a partial reply or missed a push */
+    /* The writes that the replica really has, and had when the image was taken. Used only by the
+     * checks. */
     bool held[WRITES_MAX];
     bool held_by_image[WRITES_MAX];
 };
 
 struct letter {
-    uint64_t at; /* step */
+    uint64_t at; /* a step number */
     uint8_t to, from;
     uint32_t start, list;
-    struct hm_buf body; /* empty: this place is free */
+    struct hm_buf body; /* empty: this slot is free */
 };
 
 struct written {
@@ -58,9 +59,9 @@ struct written {
     bool lost;
 };
 
-/* A client that follows all rows, at one replica after the other. */
+/* A client that follows all rows, and switches between replicas. */
 struct follower {
-    struct hm_buf version; /* empty: it begins */
+    struct hm_buf version; /* empty: start from scratch */
     struct hm_buf rows[KEYS];
 };
 
@@ -75,9 +76,9 @@ struct store_world {
     uint64_t now_ms;
     uint64_t dataset;
     uint32_t list;
-    bool sets_back; /* disks are set back to older images */
+    bool sets_back; /* disks are rolled back to older images */
     bool loud;
-    bool is_late; /* messages that come late are being delivered */
+    bool is_late; /* delayed messages are being delivered */
     bool failed;
     char *why;
     struct sim_totals *totals;
@@ -179,7 +180,8 @@ static void mark_lost(struct store_world *world)
     }
 }
 
-/* A push that was on its way when its writer's disk was lost saves what it has. */
+/* A push that was in flight when its writer's disk was lost preserves the writes that it
+ * contains. */
 static void hold_pushed(struct store_world *world, struct node *node,
                         const struct hm_store_push *push)
 {
@@ -193,7 +195,7 @@ static void hold_pushed(struct store_world *world, struct node *node,
     }
 }
 
-/* The writer was told that this replica has the changes. */
+/* Checks that a replica really has the changes that it acknowledged to the writer. */
 static void check_held(struct store_world *world, const struct node *node,
                        const struct hm_store_push *push)
 {
@@ -206,9 +208,9 @@ static void check_held(struct store_world *world, const struct node *node,
     }
 }
 
-/* A complete answer of another one: it has sent what the asker, which `had` this, lacked. The other
- * one may have copied a replica that was set back; then it has more than its vector tells, until
- * the sums are compared. */
+/* Records that `node` received a complete reply from `other`, with everything that the vector
+ * `had` lacked. If `other` has copied a rolled-back replica, it holds more than its vector shows
+ * until the checksums are compared. */
 static void hold_same(struct store_world *world, struct node *node, const struct node *other,
                       const struct hm_store_vector *had)
 {
@@ -224,7 +226,7 @@ static void restart(struct store_world *world, struct node *node, bool sets_back
     if (sets_back) {
         copy_database(node->keeper, node->image);
         memcpy(node->held, node->held_by_image, sizeof node->held);
-        node->skew_ms++; /* no start within the millisecond in which the last one ended */
+        node->skew_ms++; /* never restart in the millisecond of the last stop */
     }
     start_node(world, node);
     if (sets_back) {
@@ -254,7 +256,7 @@ static void trace_vector(struct store_world *world, const char *what,
 
 /* ---- messages ---- */
 
-/* Answers do not come late: the asker has given them up. */
+/* Replies are never delivered late, because the requester has abandoned them by then. */
 static bool is_offline(const struct store_world *world, const struct node *node)
 {
     return world->step < node->away_until;
@@ -273,7 +275,7 @@ static void send_body(struct store_world *world, struct node *from, size_t to, s
     world->totals->messages++;
     if (!calm && (cut || hm_random_chance(&world->random, 200))) {
         world->totals->lost++;
-        if (!is_answer && hm_random_chance(&world->random, 300)) { /* it comes late */
+        if (!is_answer && hm_random_chance(&world->random, 300)) { /* delay it instead */
             struct letter *letter = world->letters;
             while (letter < world->letters + MESSAGES && letter->body.size) {
                 letter++;
@@ -466,7 +468,7 @@ static void take_rows(struct follower *follower, const json_t *answer)
     hm_buf_append_text(&follower->version, json_string_value(json_object_get(answer, "version")));
 }
 
-/* Asks a replica for all rows, or for what has changed. */
+/* Fetches all rows from a replica, or only the changes. */
 static void follow_rows(struct store_world *world, struct node *node)
 {
     struct follower *follower = &world->follower;
@@ -492,10 +494,10 @@ static void follow_rows(struct store_world *world, struct node *node)
     hm_arena_fini(&arena);
 }
 
-/* ---- what fails ---- */
+/* ---- faults ---- */
 
-/* Drops the dataset, and creates it anew. Its list may have a number that was used before: the
- * control plane was restored. */
+/* Drops and recreates the dataset. Its replica list may reuse an earlier number, as after a
+ * restore of the control plane. */
 static void make_anew(struct store_world *world)
 {
     world->dataset++;
@@ -555,7 +557,8 @@ static void make_faults(struct store_world *world)
     }
 }
 
-/* Whoever is away for long leaves the list, and comes back with a copy of another one. */
+/* Removes replicas from the list that have been offline for long. They rejoin by copying another
+ * replica. */
 static void keep_list(struct store_world *world)
 {
     for (size_t i = 0; i < REPLICAS; i++) {
@@ -579,7 +582,7 @@ static void keep_list(struct store_world *world)
 
 /* ---- checks ---- */
 
-/* All rows that readers of a replica see. */
+/* Writes all rows that readers of a replica see to `out`. */
 static void read_rows(struct store_world *world, struct node *node, struct hm_buf *out)
 {
     sqlite3_stmt *statement = hm_store_sql(
@@ -593,7 +596,7 @@ static void read_rows(struct store_world *world, struct node *node, struct hm_bu
     }
 }
 
-/* The same from all writes that were not lost, merged. */
+/* Writes the expected rows to `out`, by merging all writes that were not lost. */
 static void merge_writes(struct store_world *world, struct hm_buf *out)
 {
     struct hm_arena arena = {0};
@@ -645,8 +648,8 @@ static void trace_cells(struct store_world *world, struct node *node)
     hm_arena_fini(&arena);
 }
 
-/* The follower knows of rows that have ended when they are deleted. It may have seen writes that
- * were lost with a disk: then it has begun anew. */
+/* The follower learns of expired rows when they are deleted. If it has seen writes that were
+ * lost with a disk, it has restarted from scratch. */
 static void check_follower(struct store_world *world, const struct hm_buf *truth)
 {
     struct hm_buf rows = {0};
@@ -728,8 +731,8 @@ static void begin(struct store_world *world)
     }
 }
 
-/* Replicas with the same changes have the same rows, unless one has copied another one that was set
- * back: then they find out by their sums. */
+/* Replicas with the same changes must have the same rows. The exception is a replica that copied
+ * a rolled-back replica, which the checksums detect. */
 static void check_sums(struct store_world *world, const struct node *node)
 {
     for (size_t i = 0; i < node->replica.other_count && !world->sets_back; i++) {

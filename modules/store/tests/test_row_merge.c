@@ -1,4 +1,5 @@
-/* Rows of a dataset. Most are read without jansson: both ways have to agree on each text. */
+/* Tests dataset rows. Most rows are parsed without jansson, so both parsers must agree on every
+ * input. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "modules/store/list_order.h"
@@ -32,7 +33,8 @@ TEST(test_both_readers_agree)
         struct hm_store_row rows[2];
         uint64_t fields = hm_random_below(&random, 3);
         hm_buf_append_text(&texts[0], "{");
-        for (uint64_t field = 0; field <= fields; field++) { /* right, but for one part in eight */
+        /* Valid, except for one part in eight. */
+        for (uint64_t field = 0; field <= fields; field++) {
             const char *const right[] = {field ? "," : "", "\"a\"", ":", "17"};
             for (size_t k = 0; k < 4; k++) {
                 bool is_any = k % 2 || hm_random_chance(&random, 125);
@@ -42,7 +44,7 @@ TEST(test_both_readers_agree)
             }
         }
         hm_buf_append_text(&texts[0], "}");
-        hm_buf_printf(&texts[1], "\n%.*s", HM_TEXT(hm_buf_view(&texts[0]))); /* jansson reads it */
+        hm_buf_printf(&texts[1], "\n%.*s", HM_TEXT(hm_buf_view(&texts[0]))); /* forces jansson */
         enum hm_status status = read_text(&texts[0], &arena, &rows[0]);
         assert_int_equal(status, read_text(&texts[1], &arena, &rows[1]));
         if (status == HM_OK) {
@@ -61,20 +63,21 @@ TEST(test_both_readers_agree)
     assert_true(valid > TEXTS / 100);
 }
 
-/* A place between two others is there each time: always behind the same row, always behind the last
- * new one, and with few rows that people move about. */
+/* There is always a position between two others. Tests three patterns: inserting after the same
+ * row, inserting after the newest row, and randomly moving a few rows. */
 TEST(test_places_can_always_be_divided)
 {
     enum { ROWS = 12, ALWAYS_BEHIND_ONE, ALWAYS_BEHIND_THE_LAST, ANY };
     struct hm_random random;
     hm_random_init(&random, 1);
     for (int way = ALWAYS_BEHIND_ONE; way <= ANY; way++) {
-        struct hm_buf places[ROWS + 1] = {{0}}; /* the last one is always empty: there is no next */
+        /* The last entry stays empty, meaning no successor. */
+        struct hm_buf places[ROWS + 1] = {{0}};
         for (size_t i = 0; i < ROWS; i++) {
             struct hm_bytes before = i ? hm_buf_view(&places[i - 1]) : (struct hm_bytes){0};
             assert_true(hm_list_order_between(before, (struct hm_bytes){0}, &places[i]));
         }
-        for (size_t i = 0; i < 20000; i++) { /* row `from` goes to place `to`, others make room */
+        for (size_t i = 0; i < 20000; i++) { /* move row `from` to position `to` */
             size_t from = way == ALWAYS_BEHIND_ONE ? ROWS - 2 : 2;
             size_t to = way == ALWAYS_BEHIND_ONE ? 2 : ROWS - 2;
             if (way == ANY) {

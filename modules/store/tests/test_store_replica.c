@@ -1,5 +1,5 @@
-/* Replicas of a dataset that write at the same time, each with its file in memory. Whole histories
- * with faults are in simulation.c. */
+/* Tests dataset replicas that write concurrently, each with an in-memory file. simulation.c
+ * tests long histories with faults. */
 #include "core/base/memory.h"
 #include "modules/store/list_order.h"
 #include "modules/store/replica.h"
@@ -48,7 +48,7 @@ static void end_pair(struct pair *pair)
     }
 }
 
-/* A client writes at replica `i`. What is pushed for it waits until `exchange`. */
+/* Performs a client write at replica `i`. The resulting push is held until `exchange`. */
 static void change_row(struct pair *pair, size_t i, const struct hm_store_change *change)
 {
     struct hm_buf why = {0};
@@ -88,12 +88,12 @@ static void take_pushes(struct pair *pair, size_t from)
 
 static void exchange(struct pair *pair)
 {
-    for (size_t i = 0; i < 2 || pair->pushes[i % 2].size; i++) { /* one may write again */
+    for (size_t i = 0; i < 2 || pair->pushes[i % 2].size; i++) { /* a push may cause a new write */
         take_pushes(pair, i % 2);
     }
 }
 
-/* Both replicas show this row; NULL: none. */
+/* Checks that both replicas have `row`, or no row if it is NULL. */
 static void expect_row(struct pair *pair, const char *row)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -122,8 +122,8 @@ static bool has_row(struct hm_store_replica *replica, const char *key)
     return has;
 }
 
-/* Has replica 1 ask replica 0 once; `meanwhile` happens before the answer comes, unless it is NULL.
- * True: it has to ask again. */
+/* Makes replica 1 pull once from replica 0. `meanwhile`, unless NULL, runs before the reply
+ * arrives. Returns true if another pull is needed. */
 static bool pull(struct pair *pair, void (*meanwhile)(struct hm_store_replica *))
 {
     struct hm_arena arena = {0};
@@ -150,7 +150,8 @@ static bool pull(struct pair *pair, void (*meanwhile)(struct hm_store_replica *)
     return more;
 }
 
-/* Two sites patch different fields of a row at once, where there is none: the row has both. */
+/* Two replicas concurrently patch different fields of a row that does not exist. The row gets
+ * both fields. */
 TEST(test_both_begin_a_row)
 {
     enum { NEVER_THERE, DELETED, HAS_ENDED, ENDED_AND_DELETED_BY_ONE, ONE_HAS_FORGOTTEN, WAYS };
@@ -177,7 +178,7 @@ TEST(test_both_begin_a_row)
         if (way == ENDED_AND_DELETED_BY_ONE) {
             pair.replicas[1].has.stable = HM_STORE_TIME(START_MS + 2000);
             assert_true(hm_store_replica_last_end(&pair.replicas[1], pair.now_ms) > 0);
-            hm_store_replica_tick(&pair.replicas[1], pair.now_ms); /* replica 0 is away */
+            hm_store_replica_tick(&pair.replicas[1], pair.now_ms); /* replica 0 is offline */
             assert_int_equal(hm_store_replica_last_end(&pair.replicas[1], pair.now_ms), 0);
         }
         patch(&pair, 1, "{\"b\":2}");
@@ -187,9 +188,10 @@ TEST(test_both_begin_a_row)
     }
 }
 
-/* One site prolongs a row that ends. The other one, which has not heard of that, does not delete
- * it. */
-/* Messages take only so many writers and cells, and what is saved has to be read again. */
+/* One replica extends the lifetime of an expiring row. The other replica, which has not received
+ * the extension, must not delete the row. */
+/* Messages limit the number of writers and cells, and everything that is saved must remain
+ * readable. */
 TEST(test_forged_changes_are_bounded)
 {
     struct pair pair;
@@ -230,7 +232,7 @@ TEST(test_forged_changes_are_bounded)
     end_pair(&pair);
 }
 
-/* Writes that come at once share a round, and its push. */
+/* Concurrent writes share one round and one push. */
 TEST(test_a_round_has_more_rows_than_a_push_takes)
 {
     struct pair pair;
@@ -262,7 +264,7 @@ TEST(test_a_prolonged_row_stays)
     end_pair(&pair);
 }
 
-/* One site removes a field, and another one has changed it before. */
+/* One replica removes a field that a second replica changed earlier. */
 TEST(test_a_removed_field_stays_away)
 {
     struct pair pair;
@@ -277,7 +279,7 @@ TEST(test_a_removed_field_stays_away)
     end_pair(&pair);
 }
 
-/* A change that is too long for a push is not taken for one that is there. */
+/* A change that is too long for a push is not marked as received, and is pulled instead. */
 TEST(test_a_long_change_is_asked_for)
 {
     struct pair pair;
@@ -298,7 +300,7 @@ TEST(test_a_long_change_is_asked_for)
     assert_int_equal(hm_store_replica_commit(&pair.replicas[1], pair.now_ms), HM_OK);
     expect_row(&pair, "{\"t\":\"xxx");
 
-    /* Of several changes all are made or none. */
+    /* A write with several changes is atomic. */
     json.data[2] = 'u';
     struct hm_buf why = {0};
     struct hm_store_change changes[] = {{.what = HM_STORE_PUT,
@@ -318,9 +320,9 @@ TEST(test_a_long_change_is_asked_for)
     end_pair(&pair);
 }
 
-/* Each start of a replica is another writer. What the last one wrote lowers the time up to which
- * all have everything, until all have it; then it leaves the vector, and readers who have seen it
- * are not kept waiting. */
+/* Each start of a replica is a new writer. The previous writer's changes hold back the stable
+ * time until all replicas have them. That writer is then dropped from the vector, and readers
+ * that have seen it do not block. */
 TEST(test_a_writer_that_has_ended)
 {
     const uint64_t first = HM_STORE_TIME(1000), second = HM_STORE_TIME(9000),
@@ -342,9 +344,9 @@ TEST(test_a_writer_that_has_ended)
         hm_vector_knows(&a, &(struct hm_store_vector){.writers = &seen, .writers_count = 1}));
 }
 
-/* The only replica is listed with another one again. If it has heard all that the other one has
- * agreed on, the list is an old one, as after a restore of the control plane; otherwise its own
- * disk is an old image. */
+/* A sole replica is listed together with a second replica again. If the sole replica has
+ * received everything that the second considers stable, the list is outdated, for example after
+ * a restore of the control plane. Otherwise, the sole replica's disk was rolled back. */
 TEST(test_who_copies_after_one_was_alone)
 {
     const uint64_t own = HM_STORE_TIME(1000), other = HM_STORE_TIME(1000) | 1,
@@ -364,20 +366,21 @@ TEST(test_who_copies_after_one_was_alone)
     b.stable = parted + HM_STORE_TIME(1000);
     assert_true(hm_vector_needs_copy(&b, &a));
     assert_false(hm_vector_needs_copy(&a, &b));
-    a.forgotten = parted + HM_STORE_TIME(2000); /* a reader is no replica: it gets the rows anew */
+    /* A reader is not a replica, and refetches all rows. */
+    a.forgotten = parted + HM_STORE_TIME(2000);
     a.writers_count = 1;
     assert_true(hm_vector_needs_copy(&a, &(struct hm_store_vector){.stable = own}));
     a.writers_count = 2;
-    b.stable = a.stable; /* it was added, and has copied the only one */
+    b.stable = a.stable; /* b was added, and has copied the sole replica */
     assert_false(hm_vector_needs_copy(&b, &a) || hm_vector_needs_copy(&a, &b));
-    b.stable = 0; /* it has no file */
+    b.stable = 0; /* b has no file */
     a.writers_count = 1;
     assert_false(hm_vector_needs_copy(&b, &a));
 }
 
-/* Replica 1 returns to the dataset and copies replica 0, whose `stable` is later than a row. It
- * puts that row aside if replica 0 never had it, as when a restored record names a machine that has
- * given its replica away, and begins empty. */
+/* Replica 1 rejoins the dataset and copies replica 0, whose `stable` is later than a row of
+ * replica 1. Replica 1 saves that row to a backup file if replica 0 never had it. This happens
+ * when a restored record lists a machine that has given up its replica and starts empty. */
 TEST(test_a_copy_of_a_replica_that_began_empty)
 {
     enum { NEVER_HAD_IT, HAS_IT, WRITER_HAS_ENDED };
@@ -412,7 +415,7 @@ TEST(test_a_copy_of_a_replica_that_began_empty)
 
 /* ---- a full disk ---- */
 
-/* Lets the file of a replica grow by so many pages; -1: as it likes. */
+/* Limits the growth of a replica's file to `more` pages; -1 removes the limit. */
 static void limit_file(struct hm_store_replica *replica, int more)
 {
     char sql[64];
@@ -426,7 +429,7 @@ static void limit_file(struct hm_store_replica *replica, int more)
     assert_int_equal(sqlite3_exec(replica->file.db, sql, NULL, NULL, NULL), SQLITE_OK);
 }
 
-/* Puts a row with a text of so many bytes, and leaves the transaction open. */
+/* Puts a row with a text of `bytes` bytes, and leaves the transaction open. */
 static void put(struct hm_store_replica *replica, const char *key, size_t bytes)
 {
     struct hm_buf row = {0};
@@ -441,8 +444,8 @@ static void put(struct hm_store_replica *replica, const char *key, size_t bytes)
     hm_buf_fini(&row);
 }
 
-/* SQLite rolls a transaction back by itself when a row finds no room. What comes later in the same
- * transaction must not be committed without what came before. */
+/* SQLite rolls a transaction back automatically when the disk is full. Later writes of that
+ * transaction must not be committed without the earlier writes. */
 TEST(test_full_disk_keeps_all_or_nothing)
 {
     struct pair pair;
@@ -452,7 +455,7 @@ TEST(test_full_disk_keeps_all_or_nothing)
     limit_file(replica, 3);
     put(replica, "before", 1);
     put(replica, "large", 100000);
-    assert_true(sqlite3_get_autocommit(replica->file.db)); /* it has done so */
+    assert_true(sqlite3_get_autocommit(replica->file.db)); /* SQLite has rolled back */
     put(replica, "after", 1);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_NO_SPACE);
     assert_int_equal(replica->has.sum, sum);
@@ -465,8 +468,8 @@ TEST(test_full_disk_keeps_all_or_nothing)
     end_pair(&pair);
 }
 
-/* An answer in several messages, of which the disk has no room for the first one: its rows are
- * asked for again, and this replica does not say that it has them. */
+/* The disk is full for the first message of a multi-message reply. The replica must request
+ * those rows again, and must not claim to have them. */
 TEST(test_full_disk_within_an_answer)
 {
     struct pair pair;
@@ -488,8 +491,8 @@ TEST(test_full_disk_within_an_answer)
     end_pair(&pair);
 }
 
-/* A change goes to the others while it is written. If the disk has no room for it, they have it
- * alone, and this replica gets it from them. */
+/* A change is pushed while it is being written. If the local disk is full, only the peers have
+ * the change, and this replica pulls it from them. */
 TEST(test_full_disk_after_a_push)
 {
     struct pair pair;
@@ -517,8 +520,9 @@ TEST(test_full_disk_after_a_push)
     end_pair(&pair);
 }
 
-/* The clock of replica 1 was ten minutes ahead, so others refuse it. It copies one of them, and
- * goes on with times of today; but not if the other one has such times, too. */
+/* The clock of replica 1 was ten minutes ahead, so other replicas reject its changes. Replica 1
+ * copies another replica and continues with current timestamps, unless that replica also has
+ * future timestamps. */
 TEST(test_a_clock_that_was_ahead)
 {
     struct pair pair;
@@ -533,7 +537,8 @@ TEST(test_a_clock_that_was_ahead)
     hm_store_replica_refused(replica, START_MS);
     assert_true(replica->must_copy);
     pair.now_ms = START_MS + 1000;
-    char directory[] = "/tmp/hm-test-XXXXXX"; /* the disk is full: it keeps what it alone has */
+    /* With a full disk, it keeps the rows that only it has. */
+    char directory[] = "/tmp/hm-test-XXXXXX";
     char aside[sizeof directory + 8];
     char *path = replica->path;
     snprintf(aside, sizeof aside, "%s/a.aside", mkdtemp(directory));
@@ -552,7 +557,7 @@ TEST(test_a_clock_that_was_ahead)
     end_pair(&pair);
 }
 
-/* The clock of replica 1 is four minutes slow. A session of a minute begins there. */
+/* The clock of replica 1 is four minutes slow, and a one-minute session starts there. */
 TEST(test_a_row_for_a_time_at_a_slow_clock)
 {
     struct pair pair;
@@ -574,7 +579,7 @@ TEST(test_a_row_for_a_time_at_a_slow_clock)
     end_pair(&pair);
 }
 
-/* Two others agree on other rows, so the replica has to copy one of them. */
+/* Makes two peers agree on different rows, so that the replica must copy one of them. */
 static void become_odd(struct hm_store_replica *replica)
 {
     for (uint8_t i = 0; i < 2; i++) {
@@ -588,8 +593,8 @@ static void become_odd(struct hm_store_replica *replica)
     replica->other_count = 1;
 }
 
-/* A replica begins to copy another one while an answer with changes alone is under way, which must
- * not pass for the copy. */
+/* A replica starts a full copy while an incremental reply is in flight. The incremental reply
+ * must not be mistaken for the copy. */
 TEST(test_an_answer_from_before_the_copy)
 {
     struct pair pair;
@@ -606,7 +611,7 @@ TEST(test_an_answer_from_before_the_copy)
     end_pair(&pair);
 }
 
-/* The replicas change, and another question is under way. */
+/* Changes the replica list, and builds a new pull request. */
 static void change_list(struct hm_store_replica *replica)
 {
     struct hm_dataset_replica listed[2] = {{.number = 0}, {.number = 1}};
@@ -617,7 +622,8 @@ static void change_list(struct hm_store_replica *replica)
     hm_buf_fini(&question);
 }
 
-/* An answer from before that is not taken, and does not count as all that the other one has. */
+/* A reply to a pull from before the list changed is ignored, and is not treated as the peer's
+ * complete state. */
 TEST(test_an_answer_for_another_list)
 {
     struct pair pair;
@@ -633,7 +639,8 @@ TEST(test_an_answer_for_another_list)
     end_pair(&pair);
 }
 
-/* Two sites have made a row longer than an answer may be: a copy gets it in two. */
+/* Two replicas have grown a row beyond the size limit of a reply, so a copy receives the row in
+ * two replies. */
 TEST(test_a_row_in_two_answers)
 {
     struct pair pair;
@@ -679,7 +686,7 @@ static enum hm_status find_place(struct hm_store_replica *replica, const char *b
     return status;
 }
 
-/* Two sites that put a row at the same place of a list find different texts for it. */
+/* Two replicas that insert a row at the same list position generate different sort keys. */
 TEST(test_places_in_a_list)
 {
     char places[2][64];
@@ -709,18 +716,19 @@ TEST(test_places_in_a_list)
         put(replica, key, 1);
     }
     hm_store_file_limit(&replica->file, 1);
-    replica->file.until_us = 0; /* the time is over */
+    replica->file.until_us = 0; /* the time limit has expired */
     assert_int_equal(find_place(replica, "list:a", places[0]), HM_TOO_LARGE);
     hm_store_file_limit(&replica->file, 0);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_OK);
 
-    /* A patch that takes fields away makes no row. */
+    /* A patch that only removes fields does not create a row. */
     patch(&pair, 0, "{\"phone\":null}");
     assert_false(has_row(replica, "row"));
     end_pair(&pair);
 }
 
-/* The only replica cannot read its file after a commit has failed: it goes on when it can. */
+/* After a failed commit, the only replica cannot read its file. It resumes once the file is
+ * readable. */
 TEST(test_a_file_that_cannot_be_read)
 {
     struct pair pair;
@@ -743,7 +751,8 @@ TEST(test_a_file_that_cannot_be_read)
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_OK);
     assert_true(has_row(replica, "before") && has_row(replica, "after"));
 
-    /* A file that is damaged is closed, and another replica copied, as this says. */
+    /* A corrupt file is reported with this status, so that it is closed and copied from another
+     * replica. */
     assert_int_equal(
         sqlite3_exec(pair.keepers[0], "UPDATE kept SET cells = x'00'", NULL, NULL, NULL),
         SQLITE_OK);

@@ -1,5 +1,5 @@
-/* Role vip in virtual time: machines that share one network and the cluster's records. A write is
- * committed some time after it was made, so several can be under way. */
+/* Tests the vip role in virtual time, on machines that share one network and the cluster's
+ * records. Writes commit after a delay, so several writes can be in flight. */
 #include "modules/modules.h"
 #include "modules/vip/vip.h"
 #include "tests/unit/module_fixture.h"
@@ -19,39 +19,39 @@
 struct machine {
     struct hm_module_ctx ctx;
     struct hm_name name;
-    bool is_stopped; /* its process does nothing, and its kernel goes on */
+    bool is_stopped; /* the process is paused, but the kernel still runs */
     bool serves;     /* its instance of the service is healthy */
-    bool is_suspect; /* it may be gone */
+    bool is_suspect; /* it is suspected of having failed */
     bool is_away;    /* it is not in the network of the VIP */
-    bool is_late;    /* it learns of no new record */
-    hm_ms vip_until; /* it has the VIP as an address */
+    bool is_late;    /* it receives no record updates */
+    hm_ms vip_until; /* the VIP is configured until this time */
     uint8_t mac;
     hm_ms command_takes;
-    hm_ms command_ends; /* the last run of the command */
+    hm_ms command_ends; /* when the last run of the command ends */
     struct hm_vip_received received[WRITES];
     size_t heard_count;
-    uint16_t port; /* of its instance */
+    uint16_t port; /* port of its instance */
 };
 
 static struct {
     struct machine machines[MACHINES];
-    struct machine *current; /* whose hook runs */
+    struct machine *current; /* the machine whose hook is running */
     hm_ms now;
     struct {
         struct machine *from;
-        uint64_t number; /* 0: a free place */
-        uint64_t index;  /* the condition */
+        uint64_t number; /* 0: this slot is free */
+        uint64_t index;  /* the record index that the write requires */
         bool has_condition, has_change, is_present;
         uint8_t value[2 * HM_NAME_MAX];
         size_t size;
         hm_ms at;
     } writes[WRITES];
     uint64_t written;
-    bool has_no_quorum;  /* a node that starts knows old records alone */
-    uint64_t index;      /* of the record, */
-    struct hm_buf value; /* and its value */
+    bool has_no_quorum;  /* a starting node has only stale records */
+    uint64_t index;      /* log index of the VIP's record */
+    struct hm_buf value; /* value of the VIP's record */
     unsigned commits;
-    uint8_t neighbour; /* the MAC address at which other machines look for the VIP */
+    uint8_t neighbour; /* the MAC address that neighbors have cached for the VIP */
 } world;
 
 static struct machine *machine_of(const struct hm_module_ctx *ctx)
@@ -153,7 +153,7 @@ void hm_module_metric(struct hm_module_ctx *ctx, const struct hm_metric *metric,
     (void)ctx, (void)metric, (void)labels, (void)label_count, (void)value;
 }
 
-/* A machine is its runner, too. */
+/* The machine also serves as its own command runner. */
 struct hm_module_runner *hm_module_runner_new(struct hm_module_ctx *ctx, size_t at_once,
                                               size_t waiting_max)
 {
@@ -280,7 +280,7 @@ static void put_record(struct machine *machine, const char *scope, const char *k
     machine->ctx.module->change(&machine->ctx, &note);
 }
 
-/* Commits the value of the VIP's record; empty: deletes it. */
+/* Commits the value of the VIP's record. An empty value deletes the record. */
 static void commit(struct hm_bytes value)
 {
     world.index++;
@@ -294,7 +294,7 @@ static void commit(struct hm_bytes value)
     }
 }
 
-/* Another machine has written itself into the record. */
+/* Commits a record that makes `holder` the holder of the VIP. */
 static void give_to(const char *holder)
 {
     HM_LOCAL(hm_buf, value);
@@ -342,7 +342,7 @@ static void run_for(hm_ms time)
     }
 }
 
-/* Starts all machines, and adds a VIP, which the first one has. */
+/* Starts all machines, and adds a VIP that the first machine holds. */
 static void set_up(void)
 {
     struct hm_label role = {hm_name_of("vip")};
@@ -382,7 +382,7 @@ static void tear_down(void)
     hm_buf_fini(&world.value);
 }
 
-/* All machines look at the instances of the service. */
+/* Notifies all machines that the service's instances have changed. */
 static void notice(void)
 {
     struct hm_change_note note = {.kind = HM_CHANGE_SERVICE, .name = hm_name_of("web")};
@@ -399,7 +399,7 @@ static size_t holders(void)
 
 /* ---- tests ---- */
 
-/* Those that come first cannot have the VIP, so the others write at the same time. */
+/* The preferred machines cannot take the VIP, so the others write concurrently. */
 TEST(test_one_of_many_takes_it)
 {
     for (unsigned away = 0; away < 1u << (MACHINES - 1); away++) {
@@ -418,7 +418,8 @@ TEST(test_one_of_many_takes_it)
     }
 }
 
-/* Without a quorum the holder goes on after a restart, as nobody else can take the VIP. */
+/* Without a quorum, the holder keeps the VIP after a restart, because no other machine can take
+ * it. */
 TEST(test_a_restart_without_a_quorum)
 {
     for (int is_there = 0; is_there < 2; is_there++) {
@@ -447,7 +448,8 @@ TEST(test_a_restart_without_a_quorum)
     }
 }
 
-/* Browsers go to port 80, where the machine of an nginx at another one may have another server. */
+/* Browsers connect to port 80. If nginx listens on a different port, port 80 of its machine may
+ * belong to an unrelated server. */
 TEST(test_sites_want_port_80)
 {
     const struct hm_addr vip = {.family = 4};
@@ -482,8 +484,8 @@ TEST(test_sites_want_an_nginx_that_is_let_in)
     tear_down();
 }
 
-/* The holder has not heard yet that another machine has the VIP: what that one tells the network
- * makes it ask. */
+/* The old holder has not learned that another machine has the VIP. The new holder's network
+ * announcements make the old holder check the record. */
 TEST(test_a_conflict_ends_it)
 {
     set_up();
@@ -495,22 +497,22 @@ TEST(test_a_conflict_ends_it)
     tear_down();
 }
 
-/* A virtual machine starts, and the bridge has its address from then on. */
+/* A virtual machine starts, and the bridge takes on its MAC address. */
 TEST(test_another_mac_address)
 {
     set_up();
-    run_for(7000); /* past the first seconds, in which it tells the neighbours all the time */
+    run_for(7000); /* skip the initial burst of announcements */
     world.machines[0].mac = 77;
     run_for(1100);
     assert_int_equal(world.neighbour, 77);
-    world.neighbour = 0; /* a switch that was restarted knows nothing */
+    world.neighbour = 0; /* a restarted switch has an empty table */
     run_for(10000);
     assert_int_equal(world.neighbour, 77);
     tear_down();
 }
 
-/* In a cloud a slow call of the provider's API ends when the VIP has moved on: it is led to its
- * holder again. */
+/* A slow call to a cloud provider's API completes after the VIP has moved again. The VIP is then
+ * routed back to its current holder. */
 TEST(test_a_late_command_is_corrected)
 {
     set_up();
@@ -527,7 +529,7 @@ TEST(test_a_late_command_is_corrected)
     tear_down();
 }
 
-/* A machine may be suspected although it lives: then its kernel answers for the address. */
+/* A suspected machine may still be running, in which case its kernel responds for the address. */
 TEST(test_a_suspect_keeps_it)
 {
     set_up();
@@ -542,8 +544,8 @@ TEST(test_a_suspect_keeps_it)
     tear_down();
 }
 
-/* A process that was stopped for so long that another machine has the VIP does not take it back,
- * though its records still say that it is the holder. */
+/* A process was paused for so long that another machine took the VIP. It must not take the VIP
+ * back, although its stale records still list it as the holder. */
 TEST(test_a_stopped_process_returns)
 {
     set_up();
@@ -560,7 +562,7 @@ TEST(test_a_stopped_process_returns)
     tear_down();
 }
 
-/* As a node with this role. */
+/* Sends request `number` to the machine, from a node that has the role `role_of_asker`. */
 static void ask_about(struct machine *machine, uint32_t number, const char *service,
                       const char *role_of_asker)
 {
@@ -585,7 +587,8 @@ static void ask(struct machine *machine, uint32_t number, const char *role_of_as
     ask_about(machine, number, "web", role_of_asker);
 }
 
-/* `add --sites` was cut off before DNS led the sites there: the same command goes on. */
+/* `add --sites` was interrupted before DNS pointed the sites to the VIP. Repeating the command
+ * completes it. */
 TEST(test_a_vip_for_sites_is_added_again)
 {
     set_up();
@@ -604,8 +607,8 @@ TEST(test_a_vip_for_sites_is_added_again)
     tear_down();
 }
 
-/* A person removes or moves the VIP while another machine takes it: the request counts, whichever
- * write is decided first, and whether the record or the answer comes first. */
+/* An operator removes or moves the VIP during a takeover. The request takes effect regardless of
+ * which write commits first, and of whether the record or the reply arrives first. */
 TEST(test_requests_during_a_takeover)
 {
     for (unsigned i = 0; i < 8; i++) {
@@ -660,8 +663,8 @@ TEST(test_a_plain_host_gives_it_to_nobody)
     tear_down();
 }
 
-/* The host that has taken a VIP may answer before the record is at the node that has asked it. The
- * user's next command would not find the VIP there. */
+/* The new holder may reply before the record has reached the requesting node. The user's next
+ * command would then not find the VIP on that node. */
 TEST(test_an_answer_waits_for_the_record)
 {
     for (unsigned comes = 0; comes < 2; comes++) {

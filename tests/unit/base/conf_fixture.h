@@ -1,5 +1,4 @@
-/* Shared by the tests of configurations: a schema, a list of errors, and a parse that must
- * succeed. */
+/* Fixture for the configuration tests: a schema, an error list, and a parse that must succeed. */
 #pragma once
 
 #include "core/base/memory.h"

@@ -1,4 +1,4 @@
-/* core/base: bytes, names, addresses, hashes and the hash index. */
+/* Tests core/base: bytes, names, addresses, hashes and the hash index. */
 #include "core/base/bytes.h"
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
@@ -160,7 +160,7 @@ TEST(test_known_hashes)
 {
     /* The check value of CRC-32C, as in RFC 3720's appendix for "123456789". */
     assert_int_equal(hm_crc32c(0, hm_bytes_of_text("123456789")), 0xe3069283);
-    /* In two pieces it is the same. */
+    /* Computing the CRC in two pieces gives the same result. */
     uint32_t half = hm_crc32c(0, hm_bytes_of_text("12345"));
     assert_int_equal(hm_crc32c(half, hm_bytes_of_text("6789")), 0xe3069283);
     struct hm_name upper = hm_name_of("WEB");
@@ -168,8 +168,8 @@ TEST(test_known_hashes)
     assert_true(hm_hash_name_nocase(&upper) == hm_hash_name_nocase(&lower));
 }
 
-/* Calls, tokens and pages are numbered: their hashes count up. A run of them would be walked by
- * every removal and by every look for what is not there. */
+/* Calls, tokens and pages have sequential numbers as hashes. If those formed one run, every
+ * removal and every failed lookup would scan the whole run. */
 TEST(test_index_of_numbers_that_count_up)
 {
     enum { NUMBERS = 3000, FROM = 7000, WINDOW = 1000 };
@@ -186,7 +186,7 @@ TEST(test_index_of_numbers_that_count_up)
         assert_int_equal(hm_index_next(&index, absent, &cursor), HM_INDEX_END);
         probes += cursor;
     }
-    assert_true(probes < (size_t)FROM * 8); /* by chance it would be 2.5 at half full */
+    assert_true(probes < (size_t)FROM * 8); /* random hashes would need 2.5 probes at half load */
     hm_index_fini(&index);
 }
 
@@ -273,7 +273,7 @@ TEST(test_an_array_releases_what_it_does_not_use)
     hm_free(array);
 }
 
-/* Also one that was made with exactly the room it needed. */
+/* Includes arrays that were allocated with no spare capacity. */
 TEST(test_any_array_grows)
 {
     for (size_t made = 0; made < 40; made++) {
@@ -333,7 +333,7 @@ static void put_finding(struct hm_buf *out, const char *format, ...)
     va_end(arguments);
 }
 
-/* What another machine said stays one word, and on its line. */
+/* Text from another machine stays a single shell word, on one line. */
 TEST(test_a_command_with_foreign_words)
 {
     HM_LOCAL(hm_buf, out);
@@ -350,7 +350,7 @@ TEST(test_a_command_with_foreign_words)
     assert_string_equal(hm_buf_text(&out),
                         "a, reboot has 1099511627776 of 0.5%, ,; rm '`b' # it's?gone, or '$c'");
     hm_buf_clear(&out);
-    errno = EPERM; /* the format may be that of any module */
+    errno = EPERM; /* any module can supply the format */
     put_finding(&out, "%.0E %s: %m", 20.0, "x");
     assert_string_equal(hm_buf_text(&out), "2E+01 x: Operation not permitted");
 }

@@ -1,5 +1,4 @@
-/* Parsing YAML with a schema: values, defaults, several files as one configuration, and
- * printing. */
+/* Tests parsing YAML against a schema: values, defaults, merging several files, and printing. */
 #include "core/conf/printer.h"
 #include "core/conf/similar_words.h"
 #include "core/show/show.h"
@@ -198,7 +197,8 @@ TEST(test_flags, set_up, tear_down)
 
 TEST(test_yaml_traps, set_up, tear_down)
 {
-    /* A text is what is written, whatever YAML 1.1 would make of it; a lone value is a list. */
+    /* Strings are taken literally, without YAML 1.1 type conversion. A single value is accepted
+     * as a list. */
     struct hm_conf *conf = parse(*given, "key_file: /k\n"
                                          "roles: host\n"
                                          "name: \"no\"\n"
@@ -290,7 +290,8 @@ TEST(test_merge_errors, set_up, tear_down)
     hm_conf_free(conf);
     hm_conf_errors_fini(&fixture->errors);
 
-    /* Files in their order, however late a finding is made; a file cut short hides "missing". */
+    /* Errors are sorted by file, regardless of when they were found. A truncated file suppresses
+     * "missing" errors. */
     assert_int_equal(merge(fixture, "\n\nservices: [{name: a}]\nnane: x\n", "jion: a\n", &conf),
                      HM_BAD_CONFIG);
     const char *printed = printed_errors(fixture);
@@ -316,7 +317,7 @@ TEST(test_peek, set_up, tear_down)
     hm_conf_free(conf);
 }
 
-/* A tree with errors can still be read: wrong values are absent, lists are there. */
+/* A tree with errors is still readable: invalid values are absent, and lists are present. */
 TEST(test_broken_values_are_left_out, set_up, tear_down)
 {
     struct fixture *fixture = *given;

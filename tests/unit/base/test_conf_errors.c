@@ -1,11 +1,11 @@
-/* All errors of configurations, with their positions and texts. */
+/* Tests every configuration error, including its position and message. */
 #include "core/conf/value.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/base/conf_fixture.h"
 
 #include <string.h>
 
-/* All the errors of a text, as printed. */
+/* Parses `text`, and compares all printed errors with `expected`. */
 static void expect_errors(struct fixture *fixture, struct hm_bytes text, const char *expected)
 {
     struct hm_conf *conf = NULL;
@@ -386,8 +386,8 @@ TEST(test_limits, set_up, tear_down)
     hm_buf_fini(&text);
 }
 
-/* Tables of modules are written by others: a wrong row is an error, and does not end the program.
- */
+/* Third parties write module schemas, so an invalid schema row is reported as an error instead
+ * of aborting. */
 TEST(test_rows_with_faults, set_up, tear_down)
 {
     static const struct hm_conf_key keys[] = {
@@ -420,7 +420,7 @@ TEST(test_not_utf8, set_up, tear_down)
 {
     expect_errors(*given, hm_bytes_of_text("key_file: /k\nname: \xc3\xa9\xff\n"),
                   "a.yaml:2:8: invalid YAML: the text is not UTF-8\n");
-    /* Columns count characters; a long value is cut between them. */
+    /* Columns count characters, and a long value is truncated at a character boundary. */
     expect_errors(
         *given, hm_bytes_of_text(NEEDED "addresses: [\"\xc3\xa9\", -a]\n"),
         "a.yaml:3:13: addresses: '\xc3\xa9' is not an IP address: use an address such as "
@@ -432,7 +432,7 @@ TEST(test_not_utf8, set_up, tear_down)
                         "'1234567890-1234567890-1234567890-1234567890-1234567890-12345678...'");
 }
 
-/* People write a secret where its file or its name belongs. */
+/* Users sometimes paste a secret where its file name or key name belongs. */
 TEST(test_secrets_are_hidden)
 {
     static const struct {

@@ -1,5 +1,5 @@
-/* Texts that a program writes into a configuration are parsed to the same texts, by the node and by
- * nginx. */
+/* Tests quoting: a string that a program writes into a configuration file must be parsed back
+ * unchanged, both by the node and by nginx. */
 #include "core/conf/quoting.h"
 #include "core/machine/program.h"
 #include "tests/unit/base/conf_fixture.h"
@@ -40,7 +40,7 @@ TEST(test_yaml, set_up, tear_down)
     }
 }
 
-/* Says which directive it does not know. */
+/* nginx quotes an unknown directive in its error, which shows how it parsed the string. */
 TEST(test_nginx)
 {
     char path[] = "/tmp/hivemind-quote-XXXXXX";

@@ -1,4 +1,4 @@
-/* core/machine: parses what the system reports about itself. */
+/* Tests the parsers for system information in core/machine. */
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/machine/http_probe.h"
@@ -35,7 +35,7 @@ TEST(runs_a_program)
 
 TEST(ends_what_takes_too_long)
 {
-    /* What it started holds the output, and is ended, too. */
+    /* A child process that holds the output pipe is also killed. */
     const char *const argv[] = {"sh", "-c", "cat /dev/zero & wait", NULL};
     const char *const left[] = {"sh", "-c", "sleep 1 & exit 0", NULL};
     const char *const missing[] = {"hivemind-has-no-such-program", NULL};
@@ -48,12 +48,12 @@ TEST(ends_what_takes_too_long)
     assert_true(hm_program_succeeds(left, 2000));
 }
 
-/* ---- who holds a port ---- */
+/* ---- port owners ---- */
 
 TEST(reads_who_listens)
 {
     static const struct {
-        const char *line; /* of a table */
+        const char *line; /* a line of a socket table */
         const char *addr;
         uint64_t inode;
         bool listens;
@@ -252,8 +252,8 @@ TEST(finds_why_nginx_does_not_start)
 
 /* ---- DNS ---- */
 
-/* An answer, with a pointer, and an SOA record of a name above; a reply that is cut off has none.
- */
+/* Parses a response with a compression pointer and a parent's SOA record. A truncated response
+ * yields no records. */
 static void reads_records(struct hm_bytes question)
 {
     static const uint8_t records[] = "\xc0\x0c\0\x2b\0\1\0\0\0\5\0\2ab"
@@ -305,7 +305,7 @@ TEST(queries_dns)
                      HM_UNREACHABLE);
 }
 
-/* ---- files of ours ---- */
+/* ---- generated files ---- */
 
 static struct hm_buf seal(const char *command, const char *text)
 {
@@ -331,7 +331,8 @@ TEST(knows_what_an_operator_has_edited)
     hm_buf_append_text(&edited, "# mine\n");
     assert_int_equal(hm_made_file_compare(hm_buf_view(&edited), hm_buf_view(&wanted)),
                      HM_MADE_EDITED);
-    /* A file without a first line of ours is a person's, unless it says just that. */
+    /* A file without the generated header counts as edited, unless it has exactly the wanted
+     * content. */
     assert_int_equal(compare("listen 80;\n", &wanted), HM_MADE_EDITED);
     assert_int_equal(compare("listen 8080;\n", &wanted), HM_MADE_SAME);
     assert_int_equal(compare("", &wanted), HM_MADE_EDITED);
@@ -360,7 +361,7 @@ TEST(writes_a_file_whole_or_not)
     assert_true(hm_text_read(path, &text) && hm_bytes_equal(hm_buf_view(&text), TEXT("three")));
     assert_int_equal(stat(path, &about), 0);
     assert_int_equal(about.st_mode & 07777, 0640);
-    /* Nothing else is left there, or these would fail. */
+    /* These calls would fail if any other file were left behind. */
     assert_int_equal(unlink(path), 0);
     *strrchr(path, '/') = 0;
     assert_int_equal(rmdir(path), 0);
@@ -371,7 +372,7 @@ TEST(writes_a_file_whole_or_not)
     hm_buf_fini(&error);
 }
 
-/* ---- what runs ---- */
+/* ---- running services ---- */
 
 TEST(reads_how_a_unit_is)
 {

@@ -1,5 +1,5 @@
-/* Answers as tables and as JSON: scripts read both, so headings, keys and their order must not
- * change. */
+/* Tests the table and JSON output of replies. Scripts read both formats, so headings, keys and
+ * their order must not change. */
 #include "core/show/request_builder.h"
 #include "core/show/show.h"
 #include "tests/unit/test.h"
@@ -71,7 +71,7 @@ TEST(services_are_shown)
     expect_json(hm_show_json(&reply), "[]");
 }
 
-/* In order of their names, without case; the answer itself stays as it is. */
+/* Members are sorted by name, ignoring case. The reply itself is not modified. */
 TEST(members_are_sorted)
 {
     struct hm_label roles[] = {{hm_name_of("control")}, {hm_name_of("dns")}};
@@ -99,7 +99,7 @@ TEST(members_are_sorted)
     assert_string_equal(views[0].member.name.text, "b");
 }
 
-/* What a node does not know is null in JSON, and a sign of its own in the table. */
+/* An unknown value is null in JSON, and has a distinct symbol in the table. */
 TEST(what_is_not_known_is_no_number)
 {
     struct hm_log_info logs[] = {
@@ -138,7 +138,8 @@ TEST(events_name_their_host)
     hm_event_hosts_fini(&hosts);
 }
 
-/* Who follows a service hears that its host is gone, however long ago the host announced it. */
+/* A client that watches a service is notified when its host is removed, however long ago the
+ * host announced the service. */
 TEST(what_a_host_served_before_may_be_unknown)
 {
     struct hm_event_hosts hosts = {0};
@@ -213,7 +214,7 @@ TEST(test_only_declared_scopes_show_their_values)
     }
 }
 
-/* A parameter that no field of its message takes would be ignored. */
+/* A parameter without a matching message field would be silently ignored. */
 TEST(parameters_have_fields)
 {
     struct hm_message question;

@@ -1,4 +1,4 @@
-/* A small zone, and queries for it that are made and parsed with ldns. */
+/* DNS test fixture: a small zone, and helpers that build queries and parse responses with ldns. */
 #pragma once
 
 #include "dns_processor/server/query_handler.h"

@@ -1,5 +1,5 @@
-/* Compares names in canonical order (RFC 4034, section 6.1), label by label, as a reference for
- * images. */
+/* Reference implementation of canonical name order (RFC 4034, section 6.1), which compares label
+ * by label. Used to check the order of zone images. */
 #pragma once
 
 #include "dns_processor/wire/name.h"

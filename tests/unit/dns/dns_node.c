@@ -421,7 +421,7 @@ void stop(struct running *running)
 {
     close(running->fd);
     hm_module.fini(&running->ctx);
-    for (size_t i = 0; i < running->ctx.post_count; i++) { /* they free what they have */
+    for (size_t i = 0; i < running->ctx.post_count; i++) { /* lets each post free its argument */
         running->ctx.posts[i].run(NULL, running->ctx.posts[i].argument);
     }
     hm_free(running->ctx.state);
@@ -436,7 +436,7 @@ void stop(struct running *running)
     end_section(running);
 }
 
-/* Runs what was posted; `waits`: for something, when there is nothing. */
+/* Runs the posted work. If `waits` is true and nothing is posted, first waits for a post. */
 static void run_posts(struct hm_module_ctx *ctx, bool waits)
 {
     pthread_mutex_lock(&ctx->lock);
@@ -453,8 +453,7 @@ static void run_posts(struct hm_module_ctx *ctx, bool waits)
     pthread_mutex_unlock(&ctx->lock);
 }
 
-/* What the node does between two looks at whether something is done: what is due, or what is
- * posted. */
+/* Runs one iteration of the node's loop: a tick that is due, or posted work. */
 static void go_on(struct running *running)
 {
     if (running->ctx.wake <= running->ctx.now) {
@@ -528,7 +527,7 @@ void put_record(struct running *running, const char *scope, const char *key, str
 void put_consumer(struct running *running, uint8_t id, const char *name, const char *role,
                   bool failed)
 {
-    /* `role` may be two. */
+    /* `role` may list two roles, separated by a comma. */
     char first[HM_NAME_MAX + 1];
     const char *more = strchr(role, ',');
     snprintf(first, sizeof first, "%.*s", (int)strcspn(role, ","), role);
@@ -607,7 +606,7 @@ enum hm_status decide(struct running *running)
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&ctx->write), HM_MSG_request_write, &arena, &message),
         HM_OK);
-    struct hm_buf encoded = ctx->write; /* the next one may be asked for meanwhile */
+    struct hm_buf encoded = ctx->write; /* the module may submit the next write meanwhile */
     ctx->write = (struct hm_buf){0};
     struct hm_reply answer = {.status = HM_CONFLICT};
     if (conditions_hold(ctx, &message.request_write)) {

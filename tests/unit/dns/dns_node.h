@@ -1,5 +1,5 @@
-/* A simulated node for role `dns`, behind the module interface: settings from YAML, records, a
- * catalog with one host, writes that are decided here, and queries over UDP. */
+/* A fake node that hosts the dns role through the module interface. It provides YAML settings,
+ * records and a catalog with one host, commits writes locally, and sends queries over UDP. */
 #pragma once
 
 #include "core/base/memory.h"

@@ -44,7 +44,7 @@ static int compare_records(const void *left, const void *right)
     return order ? order : hm_bytes_compare(a->rdata, b->rdata);
 }
 
-/* Puts records in order into names with their sets. */
+/* Groups sorted records into names and RRsets. */
 static size_t gather_names(const struct record *records, size_t count, struct hm_arena *arena,
                            struct hm_dns_image_name *names)
 {

@@ -1,4 +1,4 @@
-/* Makes signed zones from zone files in memory, and parses them with ldns. */
+/* Builds signed zones from in-memory zone files, and parses the result with ldns. */
 #pragma once
 
 #include "dns_processor/dnssec/signed_zone.h"

@@ -1,5 +1,5 @@
-/* The server's side of the backend interface: how the result of a `lookup` hook becomes a
- * response. modules/hosts/tests runs a real backend in a node. */
+/* Tests how the DNS server turns the result of a backend's `lookup` hook into a response.
+ * modules/hosts/tests runs a real backend in a node. */
 #include "core/base/memory.h"
 #include "tests/unit/dns/dns_fixture.h"
 #include "tests/unit/test.h"

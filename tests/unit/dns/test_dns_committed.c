@@ -1,5 +1,5 @@
-/* Committed zones: all dns nodes that follow the same events have the same images, whenever they
- * started. */
+/* Tests committed zones. All dns nodes that apply the same events must build the same zone
+ * images, regardless of when they started. */
 #include "core/base/random.h"
 #include "core/wire/message.h"
 #include "dns_processor/answers/rebuild_queue.h"
@@ -22,7 +22,7 @@
 #define HOSTS  8u
 #define EVENTS 500u
 
-/* --- A part that needs every zone ------------------------------------------------------------- */
+/* --- A subsystem that needs every zone --- */
 
 static unsigned zone_changes;
 
@@ -139,7 +139,7 @@ static void choose_place(struct hm_random *random, struct event *event)
     unsigned host = (unsigned)hm_random_below(random, HOSTS);
     struct hm_id id = id_of(host);
     struct hm_message message = {.kind = HM_MSG_host_address};
-    /* One that failed may be kept beside its successor. */
+    /* A failed host may remain alongside its successor of the same name. */
     snprintf(name, sizeof name, "h%u", hm_random_chance(random, 200) ? 0 : host);
     message.host_address = (struct hm_host_address){
         .name = hm_name_of(name),
@@ -271,8 +271,8 @@ static void choose_settings(struct hm_random *random, struct event *event)
     }
 }
 
-/* Serials of a zone rise by more than events raise them, sometimes so far that its history begins
- * anew. */
+/* Raises a zone's serial by more than events do, sometimes so far that the zone's history is
+ * reset. */
 static void choose_serial(struct event *event, uint64_t index)
 {
     hm_put_u32(add_change(event, HM_DNS_SCOPE_OPTIONS, ZONE " " HM_DNS_OPTION_SERIAL, true),
@@ -321,7 +321,7 @@ static void choose_event(struct hm_random *random, struct event *event, uint64_t
     }
 }
 
-/* All of the event is there when the node is told of any of it. */
+/* Applies all changes of the event before notifying the module of any of them. */
 static void apply_event(struct running *running, const struct event *event, uint64_t index)
 {
     struct hm_records *records = &running->ctx.view.records;
@@ -354,7 +354,7 @@ static void pass_time(struct running *running)
 
 /* --- Nodes ------------------------------------------------------------------------------------ */
 
-/* Dns nodes know each other. */
+/* Starts a dns node that knows both dns nodes as members. */
 static void start_node(struct running *running, uint8_t number, const char *zones)
 {
     struct hm_label role = {.name = hm_name_of("dns")};
@@ -374,7 +374,7 @@ static struct hm_dns_committed_zones *committed_of(struct running *running)
     return ((struct hm_dns *)running->ctx.state)->committed_zones;
 }
 
-/* Fetches the state of another node, as one does that starts. */
+/* Copies the state of another node, as a starting node does. */
 static void fetch_state(struct running *running, struct running *from)
 {
     const struct hm_records *records = &from->ctx.view.records;
@@ -438,7 +438,7 @@ static void expect_same(struct running *a, struct running *b, const char *zone)
     hm_dns_image_release(images[1]);
 }
 
-/* The second one knows what has happened since its start. */
+/* The second node's history covers only the time since it started. */
 static void expect_same_history(struct running *a, struct running *b, const char *zone,
                                 uint32_t serial)
 {
@@ -460,8 +460,9 @@ static void expect_same_history(struct running *a, struct running *b, const char
     hm_dns_versions_release(&versions[1]);
 }
 
-/* One node is there from the first event on. The other one names fewer zones, and fetches the state
- * anew from time to time: then it composes everything at once, and from then on what changes. */
+/* The first node applies every event. The second node is configured with fewer zones, and
+ * refetches the state from time to time. It then rebuilds all zones, and continues
+ * incrementally. */
 TEST(test_nodes_agree)
 {
     const char *seed = getenv("HM_SEED");
@@ -482,7 +483,7 @@ TEST(test_nodes_agree)
         choose_event(&random, &event, index);
         apply_event(&first, &event, index);
         apply_event(&second, &event, index);
-        if (hm_random_chance(&random, 900)) { /* else the next event comes at once */
+        if (hm_random_chance(&random, 900)) { /* otherwise, the next event follows immediately */
             pass_time(&first);
             pass_time(&second);
             expect_same(&first, &second, ZONE);
@@ -506,7 +507,7 @@ TEST(test_nodes_agree)
     stop(&second);
 }
 
-/* Lets time pass, and answers how far the clocks of two other nodes are away. */
+/* Advances time, and reports that the clocks of two other nodes differ by `off_ms`. */
 static void compare_clocks(struct running *running, uint64_t off_ms)
 {
     struct hm_buf body = {0};
@@ -532,7 +533,8 @@ TEST(test_serials)
     start_node(&running, 1, "zones: [{name: " ZONE "}]\n");
     put_zone(&running, ZONE, 5, NULL);
     complete(&running);
-    /* The first one is Unix time, by a clock that agrees with others. */
+    /* The first serial is the Unix time, and is set only if the clock agrees with the other
+     * nodes. */
     compare_clocks(&running, 86400000);
     assert_int_equal(running.ctx.writes, 0);
     compare_clocks(&running, 0);
@@ -542,20 +544,20 @@ TEST(test_serials)
     uint32_t serial = hm_dns_image_serial(image);
     assert_true(serial > 1700000000);
     hm_dns_image_release(image);
-    /* One for which secondaries would not come is refused. */
+    /* A serial that secondaries would not consider newer is rejected. */
     hm_dns_serial_request_write(&(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial, 0},
                                 &ask);
     ask_role(&running, HM_DNS_REQUEST_SERIAL, &ask);
     hm_put_u8(&running.ctx.answer, 0);
     assert_non_null(strstr((const char *)running.ctx.answer.data, "(RFC 1982)"));
-    /* Without a quorum nobody knows whether it is committed. */
+    /* Without a quorum, it is unknown whether the serial was committed. */
     hm_dns_serial_request_write(
         &(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial + 10, 0}, &ask);
     ask_role(&running, HM_DNS_REQUEST_SERIAL, &ask);
     hm_module.written(&running.ctx, running.ctx.writes, &(struct hm_reply){.status = HM_NO_QUORUM});
     hm_put_u8(&running.ctx.answer, 0);
     assert_non_null(strstr((const char *)running.ctx.answer.data, "cannot confirm"));
-    /* A later one is the zone's from then on, also across the end of the numbers. */
+    /* A later serial is accepted, even if it wraps around. */
     for (int i = 0; i < 3; i++) {
         serial += INT32_MAX;
         hm_dns_serial_request_write(
@@ -585,7 +587,7 @@ static uint32_t serial_of(struct running *running, const struct hm_dns_name *ape
     return serial;
 }
 
-/* Adds names without telling the node of each. */
+/* Adds names without notifying the module of each name. */
 static void put_names(struct running *running, unsigned count, uint64_t index)
 {
     struct hm_name scope = hm_name_of(HM_DNS_SCOPE_RECORDS);
@@ -605,8 +607,8 @@ static void put_names(struct running *running, unsigned count, uint64_t index)
     hm_arena_fini(&arena);
 }
 
-/* A large zone is composed in several turns of the node's thread, while events go on. It then has
- * all of them, and no history that leaves some out. */
+/* A large zone is built over several iterations of the event loop while events keep arriving.
+ * The finished zone must include all events, and its history must have no gaps. */
 TEST(test_a_large_zone)
 {
     struct running first = {0};
@@ -648,8 +650,8 @@ TEST(test_a_large_zone)
     stop(&second);
 }
 
-/* Copies of another server's zone, at serials 10 and 13: another DNS server may have got one in
- * between, with other records. */
+/* A secondary zone has serials 10 and 13. Another DNS server may have transferred a serial in
+ * between, with different records. */
 TEST(test_versions_of_a_copied_zone)
 {
     struct running running = {0};
@@ -679,8 +681,8 @@ TEST(test_versions_of_a_copied_zone)
     stop(&running);
 }
 
-/* Who reads them from Consul gets no answer from a server without the setting; one that has failed
- * answers nobody. */
+/* Clients of Consul names get no answer from a server that lacks the setting. Failed servers are
+ * ignored, because they serve no queries. */
 TEST(test_consul_names_need_live_hosts)
 {
     struct running running = {0};
@@ -732,8 +734,8 @@ static void expect_addresses(struct running *running, const char *first, size_t 
     }
 }
 
-/* Sites lead to each nginx that is not drained, or to all if there is no other. A host that
- * announces a drained one at the address of another's does not take that out. */
+/* Sites resolve to every nginx node that is not drained, or to all of them if all are drained. A
+ * host cannot remove an nginx node by announcing a drained instance at that node's address. */
 TEST(test_a_drained_nginx)
 {
     struct running running = {0};
@@ -750,7 +752,7 @@ TEST(test_a_drained_nginx)
     stop(&running);
 }
 
-/* A machine whose nginx has another port may have another web server at port 80. */
+/* A machine whose nginx uses a different port may run another web server on port 80. */
 TEST(test_an_nginx_at_another_port)
 {
     struct running running = {0};
@@ -765,7 +767,7 @@ TEST(test_an_nginx_at_another_port)
     stop(&running);
 }
 
-/* For the zone's secondaries. */
+/* Checks the number of site addresses in the committed zone, which secondaries receive. */
 static void expect_committed(struct running *running, size_t count)
 {
     struct hm_dns_name apex = dns_name(ZONE), site = dns_name(SITE);
@@ -798,7 +800,7 @@ TEST(test_a_vhost_address_needs_a_current_approval)
     stop(&running);
 }
 
-/* A VIP of IPv6 alone does not lock out the visitors that have IPv4 alone. */
+/* An IPv6-only VIP must not lock out IPv4-only clients. */
 TEST(test_an_ipv6_vip_for_sites)
 {
     struct running running = {0};
@@ -812,7 +814,7 @@ TEST(test_an_ipv6_vip_for_sites)
     approve_vip(&running, "10.0.0.100", "");
     put_vip(&running, "10.0.0.100", HM_SITES_SERVICE, "h1");
     expect_addresses(&running, "10.0.0.100", 1);
-    /* The VIP of IPv4 stays with a machine that is gone, and that of IPv6 is on a living one. */
+    /* The IPv4 VIP remains with a failed machine, while the IPv6 VIP is on a running machine. */
     put_consumer(&running, 5, "h2", "vip", false);
     put_vip(&running, "fd00::100", HM_SITES_SERVICE, "h2");
     catalog.drained_nginx = 2;
@@ -823,7 +825,7 @@ TEST(test_an_ipv6_vip_for_sites)
     stop(&running);
 }
 
-/* Sites lead to a VIP while a living machine has it. */
+/* Sites resolve to a VIP while a running machine holds the VIP. */
 TEST(test_a_vip_for_sites)
 {
     static const struct {
@@ -833,10 +835,10 @@ TEST(test_a_vip_for_sites)
         bool leads;
     } rows[] = {
         {"", HM_SITES_SERVICE, "h1", true},
-        {"", HM_SITES_SERVICE, "-", false},  /* nobody has it */
+        {"", HM_SITES_SERVICE, "-", false},  /* no holder */
         {"", HM_SITES_SERVICE, "h2", false}, /* its machine has failed */
-        {"", HM_SITES_SERVICE, "h3", false}, /* has role vip no more */
-        {"", "web", "h1", false},            /* it was removed, and is another service's now */
+        {"", HM_SITES_SERVICE, "h3", false}, /* its machine has lost the vip role */
+        {"", "web", "h1", false},            /* reassigned to a different service */
         {ZONE, HM_SITES_SERVICE, "h1", true},
         {"lab.internal", HM_SITES_SERVICE, "h1", false},
     };
@@ -850,19 +852,21 @@ TEST(test_a_vip_for_sites)
         put_vip(&running, "10.0.0.100", rows[i].service, rows[i].holder);
         expect_addresses(&running, "10.0.0.100", rows[i].leads ? 1 : 2);
     }
-    struct hm_floating_address forged; /* `hivemind doctor` would take its holder for a command */
+    /* `hivemind doctor` would print its holder as part of a command */
+    struct hm_floating_address forged;
     HM_LOCAL(hm_buf, value);
     encode_vip(&value, "web", "h1;evil");
     assert_false(hm_floating_address_decode(hm_buf_view(&value), &forged));
     approve_vip(&running, "10.0.0.100", "");
     expect_committed(&running, 1);
-    put_consumer(&running, 4, "h1", "dns", false); /* role vip is taken from the machine */
+    put_consumer(&running, 4, "h1", "dns", false); /* the machine loses the vip role */
     expect_committed(&running, 2);
     put_vip(&running, "10.0.0.100", HM_SITES_SERVICE, "h1");
     expect_addresses(&running, "", 2);
     put_consumer(&running, 4, "h1", "vip", false);
     expect_addresses(&running, "10.0.0.100", 1);
-    /* After a power failure nobody has it until there is a quorum: each nginx is there, too. */
+    /* After a power failure, no machine holds the VIP until there is a quorum, so the response
+     * also lists every nginx node. */
     approve_vip(&running, "10.0.0.100", "");
     uint64_t position = running.ctx.view.state_position;
     running.ctx.view.state_position = 0;
@@ -871,7 +875,7 @@ TEST(test_a_vip_for_sites)
     running.ctx.view.state_position = position;
     change(&running, HM_CHANGE_SERVICE, HM_SITES_SERVICE);
     expect_addresses(&running, "10.0.0.100", 1);
-    /* Then the VIP stays with a machine that is gone. */
+    /* Now the VIP remains with a failed machine. */
     catalog.drained_nginx = 2;
     catalog.suspects_nginx = true;
     change(&running, HM_CHANGE_SERVICE, HM_SITES_SERVICE);

@@ -1,5 +1,5 @@
-/* The cost of decoding hostile messages is bounded. Every message is decoded twice: as a dynamic
- * update, and as the response to a transfer request. */
+/* Tests that the cost of decoding hostile DNS messages is bounded. Every message is decoded
+ * twice: as a dynamic update, and as the response to a transfer request. */
 #include "core/base/memory.h"
 #include "dns_processor/axfr/axfr_client.h"
 #include "dns_processor/records/record_printer.h"

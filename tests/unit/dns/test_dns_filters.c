@@ -1,5 +1,5 @@
-/* The filters of the DNS server, without a node; tests/system/dns/test_dns_filters.py runs them in
- * a node. */
+/* Tests the DNS filters without a node. tests/system/dns/test_dns_filters.py runs them in a
+ * node. */
 #include "core/base/memory.h"
 #include "core/conf/parser.h"
 #include "dns_processor/filters/filters.h"
@@ -27,7 +27,7 @@ static struct hm_bytes from_hex(const char *hex, uint8_t *out)
     return (struct hm_bytes){out, size};
 }
 
-/* What the filter makes of a cookie, as hex; `exchange` has client and time. */
+/* Returns the filter's reply to a cookie, in hex. `exchange` supplies the client and the time. */
 static const char *answer_cookie(const char *secret, const char *cookie,
                                  struct hm_dns_exchange *exchange)
 {
@@ -48,7 +48,8 @@ static const char *answer_cookie(const char *secret, const char *cookie,
     return text;
 }
 
-/* RFC 9018, appendix A: other servers of one name, and of other makers, know these cookies. */
+/* The test vectors of RFC 9018, appendix A. Cookies must interoperate with other servers and
+ * implementations. */
 TEST(test_cookies_of_the_rfc)
 {
     static const char secret[] = "e5e973e5a6b2a43f48e7dc849e37bfcf";
@@ -112,7 +113,7 @@ TEST(test_prefixes)
     hm_conf_free(conf);
 }
 
-/* A flood from one network limits no other one, and one kind of answer no other. */
+/* Rate limits are independent for each network and for each kind of response. */
 TEST(test_rates_by_network_and_kind)
 {
     struct hm_conf_errors errors = {0};

@@ -1,5 +1,4 @@
-/* The history of a zone: the differences for each serial, its limits, and the exchange with other
- * nodes. */
+/* Tests zone history: the differences for each serial, size limits, and exchange between nodes. */
 #include "core/base/memory.h"
 #include "dns_processor/role/zone_images/zone_history.h"
 #include "dns_processor/wire/packet.h"
@@ -11,9 +10,9 @@
 #define STEPS_MAX 4096u
 #define BYTES_MAX (8u << 20)
 
-#define EACH 10u /* events of other zones and this one from step to step */
+#define EACH 10u /* events per step, across all zones */
 
-/* The zone at a serial, with one TXT record that says which step it is of, and is so large. */
+/* Returns the zone at `serial`, with one TXT record of `size` bytes that identifies `step`. */
 static struct hm_dns_image *image_of(uint32_t serial, uint32_t step, size_t size)
 {
     struct hm_dns_name apex;
@@ -48,7 +47,7 @@ static void fill(struct hm_dns_history *history, uint32_t first, uint32_t count,
     }
 }
 
-/* Also where serials begin anew after 2^32 - 1. */
+/* Includes serials that wrap around after 2^32 - 1. */
 TEST(test_every_serial)
 {
     const uint32_t first = UINT32_MAX - 25;

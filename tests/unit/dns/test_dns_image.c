@@ -1,4 +1,4 @@
-/* Images of zones, compared with a sorted array over many random changes. */
+/* Tests zone images against a sorted array, over many random changes. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "dns_processor/records/zone_image.h"
@@ -12,7 +12,7 @@
 
 #define NAMES   300u
 #define CHANGES 4000u
-#define HELD    20u /* images that are kept while others are made of them */
+#define HELD    20u /* old images that are retained while new images derive from them */
 
 static struct hm_dns_name name_of(const char *text)
 {
@@ -31,7 +31,7 @@ static struct hm_bytes soa_of(uint8_t soa[22], uint32_t serial)
     return (struct hm_bytes){soa, 22};
 }
 
-/* Puts a name with as many A records as `value` says, or removes it for 0. */
+/* Sets `name` to `value` A records, or removes the name if `value` is 0. */
 static struct hm_dns_image *change_name(const struct hm_dns_image *before, uint32_t serial,
                                         const struct hm_dns_name *name, uint32_t value)
 {
@@ -87,9 +87,9 @@ TEST(test_canonical_order)
     hm_dns_image_release(image);
 }
 
-/* What the images are compared with. */
+/* The reference model for the images. */
 struct model {
-    uint32_t values[NAMES]; /* A records of each name; 0: it is not there */
+    uint32_t values[NAMES]; /* number of A records per name; 0: absent */
 };
 
 static struct hm_dns_name names[NAMES]; /* in canonical order */
@@ -126,7 +126,7 @@ static void expect_name(const struct hm_dns_image_name *found, size_t i, const s
 static void expect_image(const struct hm_dns_image *image, const struct model *model)
 {
     size_t count = 0;
-    size_t before = NAMES; /* the last name that was there */
+    size_t before = NAMES; /* the previous name that exists */
     for (size_t i = 0; i < NAMES; i++) {
         struct hm_bytes name = hm_dns_name_bytes(&names[i]);
         expect_name(hm_dns_image_previous(image, name), before, model);
@@ -200,7 +200,7 @@ TEST(test_many_changes)
     hm_free(models);
 }
 
-/* The same records again are no change: the images share everything. */
+/* Writing identical records changes nothing, so both images share all their data. */
 TEST(test_equal_content)
 {
     struct hm_dns_name name = name_of("a.corp.internal");
@@ -214,7 +214,7 @@ TEST(test_equal_content)
     images[2] = change_name(images[1], 3, &name, 2);
     assert_ptr_equal(hm_dns_image_find(images[1], hm_dns_name_bytes(&name)),
                      hm_dns_image_find(images[2], hm_dns_name_bytes(&name)));
-    images[3] = change_name(images[0], 4, &name, 2); /* another way to the same */
+    images[3] = change_name(images[0], 4, &name, 2); /* a different path to the same content */
     hm_dns_image_walk_begin(&walk, images[2], images[3]);
     assert_false(hm_dns_image_walk_next(&walk, &pair[0], &pair[1]));
     for (size_t i = 0; i < 4; i++) {
@@ -222,7 +222,8 @@ TEST(test_equal_content)
     }
 }
 
-/* Names that come in order, the last one first, are found in order: the walk asserts its depth. */
+/* Names that are inserted in descending order are found in order. The walk asserts that the
+ * tree's depth is bounded. */
 TEST(test_sorted_names)
 {
     struct hm_dns_name apex = name_of("corp.internal");
@@ -247,7 +248,7 @@ TEST(test_sorted_names)
     hm_dns_image_release(image);
 }
 
-/* Names of NSEC3 records are a circle of their own, which others do not see. */
+/* NSEC3 owner names form a separate ring, which lookups of ordinary names do not see. */
 TEST(test_hashed_names)
 {
     static const char *const texts[] = {"corp.internal", "b.corp.internal", "d.corp.internal",
@@ -291,7 +292,7 @@ TEST(test_hashed_names)
         assert_true(hm_bytes_equal(hm_dns_image_hashed(image, at, true)->name,
                                    changes[places[i].before].name));
     }
-    changes[3].set_count = 1; /* it is none any more */
+    changes[3].set_count = 1; /* no longer a hashed name */
     changes[4].set_count = 0;
     struct hm_dns_image *changed = hm_dns_image_change(image, soa_of(soa, 3), 60, changes, 5);
     assert_null(hm_dns_image_hashed(changed, changes[0].name, false));
@@ -303,8 +304,8 @@ TEST(test_hashed_names)
     hm_dns_image_release(empty);
 }
 
-/* One search finds the name, the highest delegation at or above it, and how much of it exists.
- * Names below a DNAME do not. */
+/* One lookup finds the name, the highest delegation at or above it, and its closest existing
+ * ancestor. Names below a DNAME do not exist. */
 TEST(test_look_up)
 {
     static const char *const texts[] = {"z",       "a.b.z", "cut.z",   "x.cut.z", "low.x.cut.z",
@@ -314,7 +315,7 @@ TEST(test_look_up)
     } questions[] = {
         {"z", "z", "", "z"},
         {"a.b.z", "a.b.z", "", "a.b.z"},
-        {"b.z", "", "", "b.z"}, /* has only names below it */
+        {"b.z", "", "", "b.z"}, /* an empty non-terminal */
         {"c.b.z", "", "", "b.z"},
         {"q.a.b.z", "", "", "a.b.z"},
         {"cu.z", "", "", "z"},
@@ -369,7 +370,7 @@ TEST(test_look_up)
     hm_dns_image_release(empty);
 }
 
-/* A name that changes again before the next image is made has its last records there. */
+/* If a name changes several times before the next image is built, the last change wins. */
 TEST(test_several_changes_of_a_name)
 {
     struct hm_dns_name apex = name_of("z");

@@ -1,5 +1,4 @@
-/* TSIG keys, and the secret that encrypts them, on one node with role dns; the test plays the other
- * nodes. */
+/* Tests TSIG keys and the secret that encrypts them, on one dns node. Other nodes are simulated. */
 #include "dns_processor/role/keys/sealed_keys.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
@@ -55,12 +54,12 @@ static bool holds(struct hm_bytes bytes, const char *text)
     return memmem(bytes.data, bytes.size, text, strlen(text)) != NULL;
 }
 
-/* The secret is committed by its fingerprint, then the key sealed by it. */
+/* First the secret's fingerprint is committed, and then the key, encrypted with the secret. */
 TEST(test_first_key)
 {
     struct running running = {0};
     start_node(&running);
-    assert_int_equal(running.ctx.kept.size, 0); /* who needs no keys has no secret */
+    assert_int_equal(running.ctx.kept.size, 0); /* no secret exists until a key is needed */
     ask_key(&running, HM_DNS_KEY_ADD, "ns2");
     assert_int_equal(running.ctx.kept.size, 32);
     commit(&running);
@@ -71,7 +70,7 @@ TEST(test_first_key)
     assert_false(holds(record->value, "0123"));
     ask_key(&running, HM_DNS_KEY_SHOW, "ns2");
     assert_true(holds(hm_buf_view(&running.ctx.body), SECRET));
-    /* No other node gets it so: that it has role dns may be a false event. */
+    /* A peer cannot obtain the key this way, because its dns role may come from a forged event. */
     HM_LOCAL(hm_buf, show);
     hm_dns_key_request_write(
         &(struct hm_dns_key_request){.action = HM_DNS_KEY_SHOW, .name = hm_bytes_of_text("ns2")},
@@ -89,7 +88,7 @@ TEST(test_first_key)
     ask_key(&running, HM_DNS_KEY_ADD, "ns2");
     expect_answer(&running, "key ns2 already exists");
 
-    /* Its bytes under another name are no key. */
+    /* A key record that is copied to a different name is not a valid key. */
     struct hm_bytes copy = hm_bytes_copy(record->value);
     put_record(&running, HM_DNS_SCOPE_KEYS, "tsig ns3", copy);
     hm_bytes_free(copy);
@@ -99,7 +98,7 @@ TEST(test_first_key)
     stop(&running);
 }
 
-/* Answers what the node has asked another one, with a secret. */
+/* Replies with `secret` to the request that the node sent to a peer. */
 static void tell_secret(struct running *running, const uint8_t secret[32])
 {
     uint8_t sealed[32 + crypto_box_SEALBYTES];
@@ -110,7 +109,7 @@ static void tell_secret(struct running *running, const uint8_t secret[32])
                          &(struct hm_reply){.status = HM_OK, .body = {sealed, sizeof sealed}});
 }
 
-/* Another node's secret is committed first: it is asked for, and replaces the own one. */
+/* Another node's secret is committed first. This node fetches that secret and discards its own. */
 TEST(test_two_secrets)
 {
     struct running running = {0};
@@ -123,7 +122,7 @@ TEST(test_two_secrets)
     assert_int_equal(decide(&running), HM_CONFLICT);
     assert_int_equal(running.ctx.asks, 1);
     other[0] ^= 1;
-    tell_secret(&running, other); /* not the one that is committed */
+    tell_secret(&running, other); /* not the committed secret */
     assert_memory_not_equal(running.ctx.kept.data, other, sizeof other);
     running.ctx.now += 2000; /* the next round */
     hm_module.tick(&running.ctx, running.ctx.now);
@@ -131,13 +130,13 @@ TEST(test_two_secrets)
     other[0] ^= 1;
     tell_secret(&running, other);
     assert_memory_equal(running.ctx.kept.data, other, sizeof other);
-    commit(&running); /* the key, which has waited */
+    commit(&running); /* commits the pending key */
     expect_answer(&running, "status=0");
     stop(&running);
 }
 
-/* In four rounds, the other node answers the question for its secret with this status. True: the
- * secret is to be replaced. */
+/* The peer replies to four rounds of secret requests with `status`. Returns true if the node
+ * decides to replace the secret. */
 static bool is_replaced(struct running *running, enum hm_status status)
 {
     for (int i = 0; i < 4 && running->ctx.write.size == 0; i++) {
@@ -150,8 +149,8 @@ static bool is_replaced(struct running *running, enum hm_status status)
     return running->ctx.write.size > 0;
 }
 
-/* A node that is too busy to answer, or does not know yet who asks, may have the secret: only if
- * all say that they have none is it replaced. */
+/* A node that is busy, or does not know the requester yet, may still have the secret. The secret
+ * is replaced only if all nodes report that they lack it. */
 TEST(test_lost_secret)
 {
     struct running running = {0};
@@ -184,10 +183,10 @@ TEST(test_recipients_of_the_secret)
     crypto_box_keypair(lock, key);
     start_node(&running);
     ask_secret(&running, 3, lock);
-    assert_int_equal(running.ctx.body.size, 0); /* there is none */
+    assert_int_equal(running.ctx.body.size, 0); /* no secret exists yet */
     ask_key(&running, HM_DNS_KEY_ADD, "ns2");
     commit(&running);
-    static const uint8_t others[] = {0, 2, 9}; /* a command, a control node, no member */
+    static const uint8_t others[] = {0, 2, 9}; /* a command, a control node, a non-member */
     for (size_t i = 0; i < sizeof others; i++) {
         ask_secret(&running, others[i], lock);
         expect_answer(&running, "only nodes with role dns");

@@ -1,4 +1,4 @@
-/* Role `dns` from the node's side: settings from YAML, changes, and answers over UDP. */
+/* Tests the dns role through the module interface: YAML settings, changes and UDP responses. */
 #include "core/base/memory.h"
 #include "core/roles/clock_check.h"
 #include "core/wire/message.h"
@@ -16,13 +16,13 @@
 #include <string.h>
 #include <unistd.h>
 
-/* A secondary that was notified of a change and takes it from no node is told of; one at another
- * port of its address, or a change of just now, is not. */
+/* A notified secondary that transfers from no node is reported as a problem, unless the change
+ * is very recent or the secondary shows up at a different port of the same address. */
 TEST(test_quiet_secondaries)
 {
     static const struct {
         const char *states;
-        const char *problem; /* within that of the first entry; NULL: it has none */
+        const char *problem; /* expected in the first entry; NULL: no problem */
     } rows[] = {
         {"[{'zone': 'a', 'to': '10.0.0.5', 'changed_s': 90, 'quiet_s': 400}]", "TCP port 53"},
         {"[{'zone': 'a', 'to': '10.0.0.5', 'changed_s': 90}]", "TCP port 53"},
@@ -69,7 +69,7 @@ TEST(test_quiet_secondaries)
     }
 }
 
-/* Each entry is compared with all, and another node says how many there are. */
+/* Every entry is compared with all others, and a peer controls the number of entries. */
 TEST(test_not_all_of_very_many_transfers_are_judged)
 {
     json_t *states = json_array();
@@ -132,7 +132,7 @@ TEST(test_settings)
     end_section(&running);
 }
 
-/* Asserts what check says of a section. */
+/* Checks the errors that validation reports for a section. */
 static void expect_findings(const char *text, const char *findings)
 {
     struct running running = {0};
@@ -202,14 +202,14 @@ TEST(test_from_a_bootstrap_to_answers)
     put_vhost(&running, "shop.corp.internal", 1);
     start(&running, free_port(), "zones: [{name: corp.internal, reverse: [10.0.0.0/8]}]\n");
     put_consumer(&running, 1, "d1", "dns", false);
-    change(&running, HM_CHANGE_SERVICE, "web"); /* part of what is not whole yet */
-    hm_module.tick(&running.ctx, 5000);         /* queries do not wait for it any longer */
+    change(&running, HM_CHANGE_SERVICE, "web"); /* a change while the state is incomplete */
+    hm_module.tick(&running.ctx, 5000);         /* queries stop waiting for the state */
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     change(&running, HM_CHANGE_ALL, ""); /* a member now, but nothing has been fetched */
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     running.ctx.view.state_position = 1;
     assert_int_equal(running.ctx.writes, 0);
-    change(&running, HM_CHANGE_ALL, ""); /* all is known, and that nobody has founded the zone */
+    change(&running, HM_CHANGE_ALL, ""); /* state is loaded, but the zone does not exist */
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     expect(&running, "5.0.0.10.in-addr.arpa", LDNS_RR_TYPE_PTR, LDNS_RCODE_SERVFAIL, NULL);
     expect_fact(&running, "dns.zone.corp.internal=not committed yet: not served\n");
@@ -227,7 +227,7 @@ TEST(test_from_a_bootstrap_to_answers)
     expect(&running, "d1.host.corp.internal", LDNS_RR_TYPE_A, 0,
            "d1.host.corp.internal. 3600 IN A 127.0.0.1");
     expect(&running, "shop.corp.internal", LDNS_RR_TYPE_A, 0,
-           "shop.corp.internal. 5 IN A 10.0.0.5"); /* no nginx: the instances */
+           "shop.corp.internal. 5 IN A 10.0.0.5"); /* without nginx, resolves to the instances */
     put_consumer(&running, 2, "n1", "nginx", false);
     put_consumer(&running, 4, "n2", "nginx,no-sites", false);
     put_consumer(&running, 3, "d0", "dns", false);
@@ -242,7 +242,7 @@ TEST(test_from_a_bootstrap_to_answers)
     expect(&running, "corp.internal", LDNS_RR_TYPE_SOA, 0, /* 2 vhosts, 4 consumers, 1 zone, 3 */
            "corp.internal. 3600 IN SOA d0.host.corp.internal. hostmaster.corp.internal. "
            "10 60 10 604800 5");
-    /* Nameservers and virtual hosts are only where somebody lives. */
+    /* Nameservers and virtual hosts point only to running nodes. */
     put_consumer(&running, 3, "d0", "dns", true);
     put_consumer(&running, 2, "n1", "nginx", true);
     expect(&running, "corp.internal", LDNS_RR_TYPE_NS, 0,
@@ -253,7 +253,7 @@ TEST(test_from_a_bootstrap_to_answers)
     catalog.healthy = false;
     expect_fact(&running, "dns.services_none_healthy=1\n");
     expect_fact(&running, "dns.servfail=4\n");
-    catalog.has_host = false; /* another history, without the host */
+    catalog.has_host = false; /* a different history, without the host */
     change(&running, HM_CHANGE_ALL, "");
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
     expect(&running, "_web._tcp.corp.internal", LDNS_RR_TYPE_SRV, LDNS_RCODE_NXDOMAIN, NULL);
@@ -263,7 +263,7 @@ TEST(test_from_a_bootstrap_to_answers)
     stop(&running);
 }
 
-/* Machines look up wpad by themselves, and send their traffic where the answer says. */
+/* Machines look up wpad automatically, and send their traffic to the proxy that it identifies. */
 TEST(test_a_host_with_a_special_name_has_only_the_long_one)
 {
     static const char *const names[] = {"h1", "wpad"};
@@ -286,7 +286,7 @@ TEST(test_a_host_with_a_special_name_has_only_the_long_one)
     }
 }
 
-/* A cluster may have thousands, and services change all the time. */
+/* A cluster may have thousands of virtual hosts, and services change constantly. */
 TEST(test_a_service_costs_its_own_virtual_hosts)
 {
     struct running running = {0};
@@ -307,12 +307,13 @@ TEST(test_a_service_costs_its_own_virtual_hosts)
     change(&running, HM_CHANGE_SERVICE, "Web");
     settle(&running);
     assert_in_range(requested, 1, 10);
-    put_consumer(&running, 3, "d3", "dns", false); /* no nginx: nothing else for virtual hosts */
+    /* Not an nginx node, so virtual hosts are unaffected. */
+    put_consumer(&running, 3, "d3", "dns", false);
     assert_in_range(requested, 1, 10);
     stop(&running);
 }
 
-/* How many orders the thread that writes has got since the last call. */
+/* Returns the number of jobs that the writer thread has received since the last call. */
 static uint64_t count_orders(struct running *running)
 {
     static uint64_t before;
@@ -322,7 +323,7 @@ static uint64_t count_orders(struct running *running)
     return count;
 }
 
-/* Whatever else the zones hold. */
+/* The cost does not depend on the other content of the zones. */
 TEST(test_a_change_costs_what_it_changes)
 {
     struct running running = {0};
@@ -343,7 +344,7 @@ TEST(test_a_change_costs_what_it_changes)
     count_orders(&running);
     change(&running, HM_CHANGE_SERVICE, "web"); /* web and _web._tcp of two zones */
     assert_int_equal(count_orders(&running), 4);
-    put_consumer(&running, 7, "h7", "host", false); /* the serial: no zone has another nameserver */
+    put_consumer(&running, 7, "h7", "host", false); /* only the serial changes */
     assert_int_equal(count_orders(&running), 1);
     stop(&running);
 }
@@ -356,7 +357,7 @@ static void expect_nameserver(struct running *running, int number, bool listed)
     expect(running, name, LDNS_RR_TYPE_A, listed ? 0 : LDNS_RCODE_NXDOMAIN, listed ? record : NULL);
 }
 
-/* As many as fit a datagram, of those that name the zone and live. */
+/* The nameservers are the running nodes that serve the zone, up to as many as fit in a datagram. */
 TEST(test_nameservers_are_who_serves_the_zone)
 {
     struct running running = {0};
@@ -396,8 +397,7 @@ static void expect_records(const ldns_rr_list *list, const char *const *records)
 
 #define RECORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
-/* Where its DNS server listens, and not where the node is reached; a host's name is for its
- * services. */
+/* A nameserver's address is where its DNS server listens, not its cluster or service address. */
 TEST(test_nameservers_have_the_addresses_that_they_listen_at)
 {
     struct running running = {0};
@@ -423,13 +423,13 @@ TEST(test_nameservers_have_the_addresses_that_they_listen_at)
     ldns_pkt_free(answer);
     expect(&running, "d2.ns.host.corp.internal", LDNS_RR_TYPE_A, 0,
            "d2.ns.host.corp.internal. 3600 IN A 10.0.0.53");
-    /* Of the release before, which says nothing. */
+    /* A node of the previous release reports no listen addresses. */
     put_namer(&running, "corp.internal d2");
     expect(&running, "corp.internal", LDNS_RR_TYPE_NS, 0,
            "corp.internal. 3600 IN NS d2.host.corp.internal.");
     expect(&running, "d2.host.corp.internal", LDNS_RR_TYPE_A, 0,
            "d2.host.corp.internal. 3600 IN A 127.0.0.2");
-    /* One that others reach answers this machine, too. */
+    /* A server that other machines can reach is also reachable from this machine. */
     put_consumer(&running, 200, "d2", "dns", false);
     put_listening_namer(&running, "corp.internal d2", RECORDS("127.0.0.1", "10.0.0.53"));
     expect(&running, "d2.ns.host.corp.internal", LDNS_RR_TYPE_A, 0,
@@ -472,7 +472,7 @@ TEST(test_a_zone_that_others_serve_is_delegated)
     commit(&running);
     put_consumer(&running, 2, "d2", "dns", false);
     put_zone(&running, "lab.corp.internal", 5, NULL);
-    put_zone(&running, "host.corp.internal", 5, NULL); /* nobody takes the hosts away */
+    put_zone(&running, "host.corp.internal", 5, NULL); /* must not shadow the host names */
     put_zone(&running, "a.lab.corp.internal", 5, NULL);
     put_zone(&running, "lab.internal", 5, NULL);
     expect(&running, "x.lab.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
@@ -493,7 +493,7 @@ TEST(test_a_zone_that_others_serve_is_delegated)
            "h1.host.corp.internal. 60 IN TXT \"ssd\"");
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 5 IN A 10.0.0.5");
     expect(&running, "lab.internal", LDNS_RR_TYPE_A, LDNS_RCODE_REFUSED, NULL);
-    /* Nobody serves it any more. */
+    /* No node serves the zone any more. */
     put_consumer(&running, 2, "d2", "nginx", false);
     expect(&running, "x.lab.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
     stop(&running);
@@ -506,7 +506,7 @@ TEST(test_a_bootstrap_node_does_not_wait)
     start(&running, free_port(),
           "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}}]\n"
           "vhosts_allow: [a.corp.internal]\n");
-    hm_module.tick(&running.ctx, 5000); /* queries do not wait for the zones any longer */
+    hm_module.tick(&running.ctx, 5000); /* queries stop waiting for the zones */
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     struct hm_member member = {.id = {{1}}, .name = hm_name_of("all")};
     hm_members_put(&running.ctx.view.members, &member);
@@ -532,7 +532,7 @@ TEST(test_a_cluster_without_state_is_trusted_in_time)
     struct running running = {0};
     catalog = (struct hm_catalog){0};
     start(&running, free_port(), "zones: [{name: corp.internal}]\n");
-    hm_module.tick(&running.ctx, 5000); /* never told: not believed */
+    hm_module.tick(&running.ctx, 5000); /* no state received yet */
     expect(&running, "x.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     change(&running, HM_CHANGE_ALL, "");
     hm_module.tick(&running.ctx, hm_module_now(&running.ctx) + 999);
@@ -560,7 +560,7 @@ TEST(test_a_refused_claim_is_reported)
     stop(&running);
 }
 
-/* Neither what it had is answered any more, nor that there is no such name. */
+/* A fenced node serves neither its old records nor NXDOMAIN. */
 TEST(test_a_fenced_node_answers_nothing)
 {
     struct running running = {0};
@@ -577,14 +577,14 @@ TEST(test_a_fenced_node_answers_nothing)
     hm_module.tick(&running.ctx, hm_module_now(&running.ctx) + 5000);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     expect(&running, "nobody.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
-    complete(&running); /* it was recovered: a member again, with all that there is */
+    complete(&running); /* recovered: a member again, with the full state */
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");
     stop(&running);
 }
 
-/* Zones come and go, the node is fenced and ends, while changes wait for the thread that writes
- * them: what is answered is the last state, and nobody writes to a map that is gone (address
- * sanitizer). */
+/* Zones are added and removed, and the node is fenced and stopped, while changes are queued for
+ * the writer thread. Responses must reflect the latest state, and no freed map may be written
+ * (checked by AddressSanitizer). */
 TEST(test_maps_change_while_changes_wait)
 {
     struct running running = {0};
@@ -624,13 +624,13 @@ TEST(test_what_is_committed_is_served)
     expect_fact(&running, "`hivemind dns commit corp.internal`\n");
     assert_true(was_logged(&running, "differs zone=corp.internal state=\"served as committed"));
     hm_buf_clear(&running.ctx.logs);
-    /* It is told again when something else is committed, and only then. */
+    /* The warning is logged again only when a different configuration is committed. */
     change(&running, HM_CHANGE_ALL, "");
     assert_false(was_logged(&running, "zone configuration differs"));
     put_zone(&running, "corp.internal", 8, NULL);
     assert_true(was_logged(&running, "zone configuration differs"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 8 IN A 10.0.0.5");
-    /* Nothing is written but by a reload that changes the zone in the file. */
+    /* Only a reload that changes the zone in the file causes a write. */
     assert_int_equal(running.ctx.writes, 0);
     hm_buf_clear(&running.ctx.logs);
     struct hm_dns *dns = running.ctx.state;
@@ -643,7 +643,7 @@ TEST(test_what_is_committed_is_served)
     commit(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 3 IN A 10.0.0.5");
     expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index 5)\n");
-    /* `hivemind dns commit` of what is committed already is answered without another write. */
+    /* `hivemind dns commit` succeeds without a write if the zone is already committed. */
     struct hm_buf body = {0};
     hm_dns_zone_operation_write(
         &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text("corp.internal")}, &body);
@@ -661,7 +661,7 @@ TEST(test_what_is_committed_is_served)
     stop(&running);
 }
 
-/* Another node's file has founded the zone. When that is taken out, this one's is not committed. */
+/* Removing the zone file that another node committed does not commit this node's file. */
 TEST(test_a_file_creates_its_zone_once)
 {
     struct running running = {0};
@@ -701,12 +701,12 @@ TEST(test_a_node_that_comes_second_looks_again)
     assert_int_equal(running.ctx.writes, 2);
     commit(&running);
     expect(&running, "web.lab.internal", LDNS_RR_TYPE_A, 0, "web.lab.internal. 5 IN A 10.0.0.5");
-    assert_int_equal(running.ctx.writes, 2); /* the other's word is waited for */
+    assert_int_equal(running.ctx.writes, 2); /* waits for the conflicting write */
     assert_int_equal(running.ctx.wake, 2000);
     hm_module.tick(&running.ctx, 1999);
     assert_int_equal(running.ctx.writes, 2);
     running.ctx.now = 2000;
-    hm_module.tick(&running.ctx, 2000); /* it did not come */
+    hm_module.tick(&running.ctx, 2000); /* that write never arrived */
     assert_int_equal(running.ctx.writes, 3);
     put_zone(&running, "corp.internal", 9, NULL);
     hm_module.written(&running.ctx, 3, &conflict);
@@ -716,7 +716,7 @@ TEST(test_a_node_that_comes_second_looks_again)
     stop(&running);
 }
 
-/* A zone's counts are its own, also when a reload gives it another place among the zones. */
+/* Counters stay with their zone, even if a reload changes the order of the zones. */
 TEST(test_answers_are_counted_by_zone)
 {
     struct running running = {0};
@@ -766,14 +766,14 @@ TEST(test_zones_come_and_go_by_a_reload)
     reload(&running, "zones: [{name: lab.internal}]\nvhosts_allow: [b.internal, c.internal]\n");
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_REFUSED, NULL);
     expect(&running, "web.lab.internal", LDNS_RR_TYPE_A, 0, "web.lab.internal. 5 IN A 10.0.0.5");
-    /* What it names no more it says, too. */
+    /* The node also records that it no longer serves a zone. */
     assert_int_equal(running.ctx.writes, 4);
     assert_non_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d1"));
     commit(&running);
     assert_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d1"));
     assert_non_null(find(&running, HM_DNS_SCOPE_NAMED, "lab.internal d1"));
     assert_int_equal(running.ctx.writes, 4);
-    /* One that changes no zone makes no answers: with thousands of zones that takes long. */
+    /* A reload that changes no zone rebuilds nothing, since rebuilding many zones is slow. */
     (void)count_orders(&running);
     reload(&running, "zones: [{name: lab.internal}]\nvhosts_allow: [b.internal, c.internal]\n");
     assert_int_equal(count_orders(&running), 0);
@@ -796,14 +796,14 @@ TEST(test_what_others_committed_may_be_anything)
     expect(&running, "web.b.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     expect_fact(&running, "dns.zone.a.internal=cannot read the settings committed at log index 1");
     assert_int_equal(running.ctx.writes, 0);
-    /* Two zones with one reverse zone: the first has it. */
+    /* If two zones claim one reverse zone, the first zone gets it. */
     put_zone(&running, "a.internal", 5, &ten);
     put_zone(&running, "b.internal", 5, &ten);
     expect(&running, "5.0.0.10.in-addr.arpa", LDNS_RR_TYPE_PTR, 0,
            "5.0.0.10.in-addr.arpa. 0 IN PTR h1.host.a.internal.");
     expect(&running, "web.b.internal", LDNS_RR_TYPE_A, 0, "web.b.internal. 5 IN A 10.0.0.5");
     expect_fact(&running, "; its reverse zones are not served");
-    /* A reload replaces what nobody can read. */
+    /* A reload replaces unreadable settings. */
     put_record(&running, HM_DNS_SCOPE_ZONES, "a.internal", hm_bytes_of_text("not settings"));
     expect(&running, "web.a.internal", LDNS_RR_TYPE_A, 0, "web.a.internal. 5 IN A 10.0.0.5");
     expect_fact(&running, ": served with the previous settings; reload");
@@ -813,7 +813,7 @@ TEST(test_what_others_committed_may_be_anything)
     stop(&running);
 }
 
-/* The sum may be larger than a serial: it goes round, as RFC 1982 has it. */
+/* The sum may exceed 32 bits, in which case the serial wraps around (RFC 1982). */
 TEST(test_serials_go_round)
 {
     struct running running = {0};
@@ -822,7 +822,7 @@ TEST(test_serials_go_round)
     set_catalog();
     start(&running, free_port(), "zones: [{name: corp.internal, nameservers: {a: [10.0.0.1]}}]\n");
     hm_records_load_scope(&running.ctx.view.records, &hosts);
-    hm_records_load_scope(&running.ctx.view.records, &other); /* no zone is made of it */
+    hm_records_load_scope(&running.ctx.view.records, &other); /* no zone depends on this scope */
     complete(&running);
     commit(&running);
     expect(&running, "corp.internal", LDNS_RR_TYPE_SOA, 0,
@@ -846,7 +846,7 @@ TEST(test_a_port_in_use)
     start(&second, port, "zones: [{name: a.internal}]\n");
     assert_true(was_logged(&second, "dns cannot listen"));
     stop(&running);
-    for (int i = 0; i < 10; i++) { /* the other program may only be starting again */
+    for (int i = 0; i < 10; i++) { /* the other program may just be restarting */
         second.ctx.now += 1000;
         hm_module.tick(&second.ctx, second.ctx.now);
         assert_false(was_logged(&second, "dns listening"));
@@ -859,8 +859,8 @@ TEST(test_a_port_in_use)
 
 /* --- Clocks ----------------------------------------------------------------------------------- */
 
-/* Each other node is a letter: "c" a control node, "n" another one; in upper case its clock
- * differs, and "?" is a control node that has not answered. */
+/* `others` has one letter per peer: "c" for a control node and "n" for any other node. Upper
+ * case means that the peer's clock differs, and "?" is a control node that has not replied. */
 static bool is_right(bool is_control, const char *others)
 {
     struct hm_path paths[4];
@@ -888,11 +888,11 @@ TEST(test_most_clocks_decide)
     assert_false(is_right(true, "CC"));
     assert_true(is_right(false, "Cn")); /* the control node is wrong */
     assert_false(is_right(false, "CCCn"));
-    /* Nobody has answered yet: right after a start. */
+    /* No peer has replied yet, as right after a start. */
     assert_false(is_right(false, ""));
     assert_false(is_right(false, "???"));
     assert_false(is_right(true, "??"));
-    /* One says this, the other that: only one of two may go on. */
+    /* When two nodes disagree, only one of them may trust its clock. */
     assert_false(is_right(true, "C"));
     assert_true(is_right(true, "N"));
     assert_false(is_right(false, "C"));

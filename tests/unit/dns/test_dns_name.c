@@ -1,4 +1,4 @@
-/* Parsing and formatting domain names, compared with ldns. */
+/* Tests parsing and formatting of domain names against ldns. */
 #include "core/base/random.h"
 #include "dns_processor/wire/name.h"
 #include "tests/unit/test.h"
@@ -6,7 +6,7 @@
 #include <ldns/ldns.h>
 #include <string.h>
 
-/* Reads `text` with both, and writes it again with both. */
+/* Parses and formats `text` with both implementations, and compares the results. */
 static void compare(const char *text)
 {
     struct hm_dns_name name = {0};
@@ -25,7 +25,7 @@ static void compare(const char *text)
         hm_dns_name_format(&name, ours);
         char *printed = ldns_rdf2str(theirs);
         size_t length = strlen(printed);
-        printed[length > 1 ? length - 1 : length] = '\0'; /* they end it with a dot */
+        printed[length > 1 ? length - 1 : length] = '\0'; /* ldns appends a dot */
         assert_string_equal(ours, printed);
         LDNS_FREE(printed);
     } else {
@@ -85,7 +85,7 @@ TEST(test_any)
     }
 }
 
-/* The name of an address leads back to it; others are none. */
+/* The reverse name of an address parses back to that address. Other names are rejected. */
 TEST(test_addresses)
 {
     static const char *const not_whole[] = {"0.0.10.in-addr.arpa",    "1.0.0.0.10.in-addr.arpa",

@@ -1,4 +1,4 @@
-/* The hash table of names, compared with an array; and with readers while it grows. */
+/* Tests the name hash table against an array, and with concurrent readers while the table grows. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "dns_processor/answers/answer_map.h"
@@ -69,7 +69,7 @@ TEST(test_put_replace_remove)
 struct reading {
     struct hm_dns_name_table table;
     struct entry *entries;
-    size_t ready; /* so many are in the table */
+    size_t ready; /* number of entries in the table */
     size_t missed;
 };
 

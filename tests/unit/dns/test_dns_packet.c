@@ -1,4 +1,4 @@
-/* DNS packets: every response code, EDNS, size limits, hostile packets. */
+/* Tests DNS packet handling: every response code, EDNS, size limits and hostile packets. */
 #include "dns_processor/records/record_printer.h"
 #include "tests/unit/dns/dns_fixture.h"
 #include "tests/unit/test.h"
@@ -20,7 +20,7 @@ int tear_down_all(void **state)
     return 0;
 }
 
-/* The rcode of an answer in `out`, or -1 for silence. */
+/* Returns the rcode of the response to `packet`, or -1 if there is no response. */
 static int rcode_of(struct dns_fixture *fixture, const uint8_t *packet, size_t size)
 {
     size_t answer = dns_raw(fixture, packet, size);
@@ -131,7 +131,7 @@ TEST(test_edns)
     assert_int_equal(rcode_of(fixture, packet, size + sizeof options), HM_DNS_NOERROR);
     packet[size + 3] = 9; /* an option beyond the end */
     assert_int_equal(rcode_of(fixture, packet, size + sizeof options), HM_DNS_FORMERR);
-    opt[10] = 3; /* not even an option's head */
+    opt[10] = 3; /* shorter than an option header */
     assert_int_equal(rcode_of(fixture, packet, size + 3), HM_DNS_FORMERR);
     opt[10] = 0;
     opt[6] = 1; /* version 1: BADVERS is 16, of which OPT holds the upper bits */
@@ -152,7 +152,7 @@ TEST(test_size_limits)
     const struct {
         uint16_t payload;
         uint16_t server_payload;
-        unsigned records; /* that just fit */
+        unsigned records; /* the most that fit */
     } rows[] = {{0, 1232, 29},    {100, 1232, 29},   {1232, 1232, 74},
                 {4096, 1232, 74}, {4096, 4096, 200}, {1300, 4096, 78}};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -195,7 +195,7 @@ TEST(test_opcodes_and_counts)
         assert_int_equal(rcode_of(fixture, packet, size), HM_DNS_NOTIMP);
         assert_int_equal(fixture->out[2] >> 3 & 15, opcode);
     }
-    packet[2] = 0x81; /* a reply is no question */
+    packet[2] = 0x81; /* QR bit set: a response, not a query */
     assert_int_equal(rcode_of(fixture, packet, size), -1);
     packet[2] = 1;
     for (size_t place = 5; place <= 11; place += 2) {
@@ -225,7 +225,7 @@ TEST(test_every_cut_is_refused)
     LDNS_FREE(packet);
 }
 
-/* A question with this name, as bytes. */
+/* Returns the rcode for a query with this wire-format name. */
 static int rcode_of_name(struct dns_fixture *fixture, const uint8_t *name, size_t size)
 {
     uint8_t packet[600] = {0x12, 0x34, 1, 0, 0, 1};
@@ -252,7 +252,7 @@ TEST(test_hostile_names)
         name[i] = 1;
         name[i + 1] = 'x';
     }
-    name[254] = 0; /* 127 labels, 255 bytes: the most there is */
+    name[254] = 0; /* 127 labels, 255 bytes: the maximum */
     assert_int_equal(rcode_of_name(*given, name, 255), HM_DNS_REFUSED);
     name[252] = 2;
     name[254] = 'x';
@@ -271,7 +271,7 @@ TEST(test_other_records_in_a_query)
     memcpy(longer + size, record, sizeof record);
     longer[11] = 1;
     assert_int_equal(rcode_of(*given, longer, size + sizeof record), HM_DNS_NOERROR);
-    longer[size + 3] = HM_DNS_OPT; /* OPT belongs to the root */
+    longer[size + 3] = HM_DNS_OPT; /* OPT must be owned by the root */
     assert_int_equal(rcode_of(*given, longer, size + sizeof record), HM_DNS_FORMERR);
 }
 
@@ -286,7 +286,7 @@ TEST(test_a_zone_without_soa_is_not_ready)
                      HM_DNS_SERVFAIL);
 }
 
-/* Thirteen servers with an address of each family, as many as a zone has. */
+/* Adds the maximum of thirteen nameservers, each with an IPv4 and an IPv6 address. */
 static void put_servers(struct hm_dns_map *map, struct hm_dns_zone *zone,
                         const struct hm_dns_name *apex)
 {
@@ -326,7 +326,7 @@ static void expect_referral(struct dns_fixture *fixture, const struct dns_ask *a
     ldns_pkt_free(answer);
 }
 
-/* Without the addresses a referral leads nowhere: where they do not fit, TC says so (RFC 9471). */
+/* A referral is useless without its glue addresses, so TC is set if they do not fit (RFC 9471). */
 TEST(test_a_referral_has_all_addresses)
 {
     struct dns_fixture *fixture = *given;
@@ -347,7 +347,7 @@ TEST(test_a_referral_has_all_addresses)
     expect_referral(fixture, &ask, false, 26);
 }
 
-/* A whole answer by UDP is worth more than the addresses that it leads to. */
+/* Additional addresses are omitted if that avoids truncating a UDP response. */
 TEST(test_an_answer_leaves_out_addresses)
 {
     struct dns_fixture *fixture = *given;

@@ -1,5 +1,5 @@
-/* The index of pairs, as of virtual hosts and their services, compared with a table over many
- * random changes. */
+/* Tests the pair index, which maps virtual hosts to services, for example. Compares the index
+ * with a plain table over many random changes. */
 #include "core/base/random.h"
 #include "dns_processor/answers/name_pairs.h"
 #include "tests/unit/test.h"
@@ -23,7 +23,7 @@ static struct hm_name service_of(unsigned service, const char *endorsement)
     return hm_name_of(text);
 }
 
-/* Asserts that the service has exactly those that `owners` says, each once. */
+/* Asserts that the service has exactly the virtual hosts that `owners` assigns to it, each once. */
 static void expect_vhosts(const struct hm_dns_pairs *vhosts, const unsigned *owners,
                           unsigned service)
 {
@@ -49,7 +49,7 @@ TEST(test_many_changes)
 {
     struct hm_dns_pairs vhosts = {0};
     struct hm_random random;
-    unsigned owners[KEYS] = {0}; /* 0: nobody */
+    unsigned owners[KEYS] = {0}; /* 0: no owner */
     hm_random_init(&random, 1);
     for (int step = 0; step < 5000; step++) {
         char text[16];
@@ -65,6 +65,6 @@ TEST(test_many_changes)
         }
         expect_vhosts(&vhosts, owners, 1 + (unsigned)step % SERVICES);
     }
-    assert_in_range(vhosts.count, 1, KEYS); /* free places are used again */
+    assert_in_range(vhosts.count, 1, KEYS); /* free slots are reused */
     hm_dns_pairs_fini(&vhosts);
 }

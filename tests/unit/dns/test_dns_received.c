@@ -1,5 +1,4 @@
-/* Receiving zones as a secondary: AXFR and IXFR (RFC 1995), with messages that ldns makes from
- * text. */
+/* Tests incoming zone transfers, AXFR and IXFR (RFC 1995). ldns builds the messages from text. */
 #include "dns_processor/axfr/axfr_client.h"
 #include "dns_processor/axfr/received_zone.h"
 #include "tests/unit/test.h"
@@ -24,7 +23,8 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
                         taking->axfr.removes);
 }
 
-/* Reads an answer with these records, `each` in a message (0: all in one). False: it is refused. */
+/* Parses a transfer of the records in `text`, with `each` records per message (0: one message).
+ * Returns false if the transfer is rejected. */
 static bool read_answer(struct hm_dns_axfr *axfr, const char *text, size_t each)
 {
     struct hm_conf_errors errors = {0};
@@ -50,8 +50,7 @@ static bool read_answer(struct hm_dns_axfr *axfr, const char *text, size_t each)
         assert_int_equal(ldns_pkt2wire(&wire, packet, &size), LDNS_STATUS_OK);
         good = hm_dns_axfr_read(axfr, wire, size, 1, &errors);
         assert_int_equal(good, errors.count == 0);
-        assert_true(!good ||
-                    !*text == axfr->done); /* it ends with the last record, and not before */
+        assert_true(!good || !*text == axfr->done); /* done exactly at the last record */
         LDNS_FREE(wire);
         ldns_pkt_free(packet);
     }
@@ -59,7 +58,8 @@ static bool read_answer(struct hm_dns_axfr *axfr, const char *text, size_t each)
     return good;
 }
 
-/* What a secondary has after the answer to its question; `before`: the zone that it had. */
+/* Returns a secondary's zone after it receives the transfer `text`. `before` is its previous
+ * zone. */
 static struct hm_dns_image *take(const struct hm_dns_image *before, const char *text, size_t each)
 {
     struct taking taking = {
@@ -96,16 +96,17 @@ static void expect_same(const struct hm_dns_image *image, const struct hm_dns_im
     assert_false(hm_dns_image_walk_next(&walk, &before, &after));
 }
 
-/* Changes that lead from one zone to another, however they are cut into messages. */
+/* Incremental changes produce the same zone, however they are split into messages. */
 TEST(test_changes)
 {
     static const struct {
         const char *before, *changes, *after;
     } cases[] = {
-        /* A name comes, in one step. */
+        /* One step adds a name. */
         {SOA(1) ZONE SOA(1), SOA(2) SOA(1) SOA(2) "b.a. 60 IN A 10.0.0.2\n" SOA(2),
          SOA(2) ZONE "b.a. 60 IN A 10.0.0.2\n" SOA(2)},
-        /* In three steps one comes and goes, another goes and comes, and a TTL changes. */
+        /* In three steps, one record is added and removed, one is removed and added, and a TTL
+         * changes. */
         {SOA(1) ZONE "b.a. 60 IN A 10.0.0.2\nb.a. 60 IN A 10.0.0.3\nc.a. 60 IN TXT \"c\"\n" SOA(1),
          SOA(4) SOA(1) "b.a. 60 IN A 10.0.0.2\nc.a. 60 IN TXT \"c\"\n" SOA(
              2) "d.a. 60 IN A "
@@ -116,9 +117,9 @@ TEST(test_changes)
                        "10.0.0."
                        "3\n" SOA(4) "b.a. 90 IN A 10.0.0.2\nb.a. 90 IN A 10.0.0.3\n" SOA(4),
          SOA(4) ZONE "b.a. 90 IN A 10.0.0.3\nb.a. 90 IN A 10.0.0.2\n" SOA(4)},
-        /* The server has forgotten them, and sends the whole zone. */
+        /* The server no longer has the changes, and sends the whole zone. */
         {SOA(1) ZONE "b.a. 60 IN A 10.0.0.2\n" SOA(1), SOA(7) ZONE SOA(7), SOA(7) ZONE SOA(7)},
-        /* The serial goes on behind 2^32. */
+        /* The serial wraps around at 2^32. */
         {SOA(4294967295) ZONE SOA(4294967295),
          SOA(3) SOA(4294967295) "ns.a. 60 IN A 10.0.0.1\n" SOA(3) "ns.a. 60 IN A 10.0.0.9\n" SOA(3),
          SOA(3) "a. 60 IN NS ns.a.\nns.a. 60 IN A 10.0.0.9\n" SOA(3)},
@@ -136,19 +137,20 @@ TEST(test_changes)
     }
 }
 
-/* Changes that are not of the zone that is there: a secondary takes the whole zone then. */
+/* Changes that do not apply to the current zone are rejected, so that the secondary falls back
+ * to a full transfer. */
 TEST(test_wrong_changes)
 {
     static const char *const cases[] = {
-        /* Since another serial. */
+        /* The changes start at a different serial. */
         SOA(3) SOA(2) SOA(3) "b.a. 60 IN A 10.0.0.2\n" SOA(3),
         /* A step is missing. */
         SOA(4) SOA(1) SOA(2) SOA(3) SOA(4) SOA(4),
-        /* A record goes that is not there. */
+        /* A nonexistent record is deleted. */
         SOA(2) SOA(1) "b.a. 60 IN A 10.0.0.2\n" SOA(2) SOA(2),
-        /* Nobody has the zone any more. */
+        /* The last NS record is deleted. */
         SOA(2) SOA(1) "a. 60 IN NS ns.a.\n" SOA(2) SOA(2),
-        /* It begins with something else. */
+        /* The first record is not an SOA record. */
         "b.a. 60 IN A 10.0.0.2\n" SOA(2) SOA(1) SOA(2) SOA(2),
     };
     struct hm_dns_image *before = take(NULL, SOA(1) ZONE SOA(1), 0);
@@ -158,7 +160,7 @@ TEST(test_wrong_changes)
     hm_dns_image_release(before);
 }
 
-/* Of a whole zone what is outside is left out, and records that come twice are there once. */
+/* A full transfer drops out-of-zone records and duplicates. */
 TEST(test_whole)
 {
     struct hm_dns_image *plain = take(NULL, SOA(1) ZONE "b.a. 30 IN A 10.0.0.2\n" SOA(1), 0);
@@ -172,7 +174,7 @@ TEST(test_whole)
     assert_null(take(NULL, SOA(1) "b.a. 30 IN A 10.0.0.2\n" SOA(1), 0)); /* without NS records */
 }
 
-/* A zone that is read from the disk is the one that was written; what was cut off is none. */
+/* A zone survives a round trip to disk, and a truncated file is rejected. */
 TEST(test_disk)
 {
     struct hm_buf bytes = {0};

@@ -1,5 +1,5 @@
-/* BIND can load every record that is accepted here: otherwise a secondary would refuse the whole
- * zone. */
+/* Tests record validation. BIND must be able to load every accepted record, because a secondary
+ * would otherwise reject the whole zone. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "dns_processor/records/record_text.h"
@@ -14,13 +14,13 @@
 
 #define BYTES(text) ((struct hm_bytes){(const uint8_t *)(text), sizeof(text) - 1})
 #define DATA_MAX    96u
-#define ROUNDS      1500u /* for each sound record */
+#define ROUNDS      1500u /* mutations per valid record */
 
 #define SHA1   "0123456789abcdefghij"
 #define SHA256 "0123456789abcdef0123456789abcdef"
 #define SHA384 SHA256 "0123456789abcdef"
 
-/* Sound data, of each type that servers know: what is made of it is sound or nearly so. */
+/* Valid data for each known record type. Mutations of this data are valid or nearly valid. */
 static const struct {
     uint16_t type;
     struct hm_bytes data;
@@ -122,7 +122,7 @@ static bool is_accepted(uint16_t type, struct hm_bytes data)
            hm_dns_form_fits(type, data);
 }
 
-/* Cuts, extends and changes what is there, often by what means something in it. */
+/* Truncates, extends and mutates `data`, often with bytes that have a special meaning. */
 static size_t change_data(struct hm_random *random, uint8_t data[DATA_MAX], size_t size)
 {
     static const uint8_t telling[] = "\0\1\2\3\4\5\x7f\x80\xff!\\()[]{}*+?|^$-,.0129aiz";
@@ -199,7 +199,7 @@ TEST(test_bind_loads_what_is_accepted)
     unlink(path);
 }
 
-/* What BIND 9.18 makes of each text, in hex; NULL: it refuses the record. */
+/* Each row has the data that BIND 9.18 parses from the text, in hex, or NULL if BIND rejects it. */
 TEST(test_text_is_read_as_by_bind)
 {
     static const struct {

@@ -1,4 +1,4 @@
-/* Added records, and options of zones. */
+/* Tests static records and zone options. */
 #include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
@@ -21,7 +21,7 @@
 
 /* ---- bytes ---- */
 
-/* As release 0.2.0 writes and reads them. */
+/* The encoding must match release 0.2.0. */
 TEST(test_settings_keep_their_bytes)
 {
     static const char settings[] = "\xcc\x01\x38"
@@ -144,7 +144,7 @@ static void start_zone(struct running *running, const char *more)
     hm_buf_fini(&zones);
 }
 
-/* Two people change one name at once: both changes are made. */
+/* Two operators change one name concurrently, and both changes are applied. */
 TEST(test_a_node_that_is_slower_tries_again)
 {
     struct running running = {0};
@@ -156,7 +156,7 @@ TEST(test_a_node_that_is_slower_tries_again)
     uint64_t first = running.ctx.writes;
     struct hm_reply conflict = {.status = HM_CONFLICT};
     hm_module.written(&running.ctx, first, &conflict);
-    assert_int_equal(running.ctx.writes, first); /* what was in the way is not here yet */
+    assert_int_equal(running.ctx.writes, first); /* the conflicting write has not arrived yet */
     assert_int_equal(running.ctx.answer.size, 0);
     hm_dns_static_add(&others, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
     hm_dns_static_write(&others, &value);
@@ -185,7 +185,7 @@ TEST(test_a_notified_secondary_finds_the_change)
     ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
     struct hm_reply committed = {.status = HM_OK, .index = running.ctx.view.index + 1};
     hm_module.written(&running.ctx, running.ctx.writes, &committed);
-    assert_int_equal(running.ctx.answer.size, 0); /* it is not here yet */
+    assert_int_equal(running.ctx.answer.size, 0); /* the write is not applied locally yet */
     put_record(&running, HM_DNS_SCOPE_RECORDS, "corp.internal other", BYTES(""));
     hm_module.tick(&running.ctx, running.ctx.now);
     expect_answer(&running, "status=0");
@@ -200,7 +200,7 @@ static void ask_proof(struct running *running, const char *requester, const char
     ask_role(running, HM_DNS_REQUEST_CHALLENGE, &ask);
 }
 
-/* Whoever breaks into an nginx can change no other name. */
+/* A compromised nginx node cannot change any name other than ACME challenge records. */
 TEST(test_nginx_proves_names)
 {
     struct running running = {0};
@@ -229,7 +229,7 @@ TEST(test_nginx_proves_names)
     ask_proof(&running, "nginx", "remove corp.internal word");
     commit(&running);
     assert_non_null(find(&running, HM_DNS_SCOPE_RECORDS, "corp.internal _acme-challenge"));
-    ask_proof(&running, "nginx", "remove corp.internal"); /* all that are left */
+    ask_proof(&running, "nginx", "remove corp.internal"); /* all remaining values */
     commit(&running);
     assert_null(find(&running, HM_DNS_SCOPE_RECORDS, "corp.internal _acme-challenge"));
     stop(&running);
@@ -266,7 +266,7 @@ TEST(test_malformed_data_is_refused)
     stop(&running);
 }
 
-/* A secondary that reads slowly leaves transfers to others. */
+/* A slow secondary cannot use up all transfer slots. */
 TEST(test_a_client_has_a_share_of_transfers)
 {
     static const uint8_t query[] = "\0\1\0\0\0\1\0\0\0\0\0\0\4corp\10internal\0\0\374\0\1";
@@ -313,8 +313,8 @@ static bool may_transfer_reverse(struct running *running, uint8_t host)
     return size > HM_DNS_HEADER_SIZE && (out[3] & 15) == HM_DNS_NOERROR;
 }
 
-/* Two zones, each with a secondary of its own. The secondaries of the zone that has a reverse zone
- * get it and are notified, and no others. */
+/* Two zones have separate secondaries. Only the secondaries of the zone that owns a reverse zone
+ * can transfer it and are notified. */
 TEST(test_a_reverse_zone_moves)
 {
     static const char *const zones[] = {"corp.internal", "lab.internal"};
@@ -354,8 +354,8 @@ TEST(test_a_reverse_zone_moves)
     stop(&running);
 }
 
-/* Each change begins the tries anew: a secondary that answers none of them is told of all the same.
- * No route leads there. */
+/* Each change restarts the NOTIFY attempts, but a secondary that never responds must still be
+ * reported. The secondary's address is unroutable. */
 TEST(test_an_unresponsive_secondary_of_a_busy_zone)
 {
     struct running running = {0};
@@ -458,8 +458,8 @@ TEST(test_a_listing_merges_the_records_of_roles)
     stop(&running);
 }
 
-/* Without a quorum role dc cannot commit that a name leads elsewhere: the DNS server sees that
- * nothing here is healthy, and knows what another place offers. */
+/* Without a quorum, the dc role cannot commit a failover. The DNS server itself sees that no
+ * local instance is healthy, and uses the addresses that another data center offers. */
 TEST(test_a_name_of_a_federation_resolves)
 {
     struct running running = {0};
@@ -485,7 +485,7 @@ TEST(test_an_export_continues_after_a_name)
     } rows[] = {
         {BYTES(""), "status=0 "},
         {BYTES("\x01x\x00"), "status=0 "},
-        {BYTES("\x3fx\x00"), "malformed zone request"}, /* it does not end */
+        {BYTES("\x3fx\x00"), "malformed zone request"}, /* an unterminated name */
         {BYTES("\x01x"), "malformed zone request"},
         {BYTES("\x80"), "malformed zone request"},
     };
@@ -502,7 +502,7 @@ TEST(test_an_export_continues_after_a_name)
     stop(&running);
 }
 
-/* A zone that has all names that it may: they are answered, and one more is refused. */
+/* A zone at its name limit serves all its names, and rejects an additional name. */
 TEST(test_a_full_zone)
 {
     struct running running = {0};
@@ -526,7 +526,8 @@ TEST(test_a_full_zone)
     uint64_t writes = running.ctx.writes;
     ask_add(&running, "n7", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
     assert_int_equal(running.ctx.writes, writes + 1);
-    ask_proof(&running, "nginx", "add corp.internal word"); /* or its certificate ends */
+    /* Otherwise its certificate would expire. */
+    ask_proof(&running, "nginx", "add corp.internal word");
     assert_int_equal(running.ctx.writes, writes + 2);
     hm_buf_fini(&value);
     hm_arena_fini(&arena);
@@ -539,7 +540,8 @@ TEST(test_the_first_source_wins)
     start_zone(&running, ", records: ['web 60 A 10.9.9.9', 'web 60 AAAA fd00::9', 'web 60 MX 10 "
                          "mx', 'api 1m CNAME web']");
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 5 IN A 10.0.0.5");
-    expect(&running, "web.corp.internal", LDNS_RR_TYPE_AAAA, 0, NULL); /* that of another machine */
+    /* It would be another machine's. */
+    expect(&running, "web.corp.internal", LDNS_RR_TYPE_AAAA, 0, NULL);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_MX, 0,
            "web.corp.internal. 60 IN MX 10 mx.corp.internal.");
     expect(&running, "api.corp.internal", LDNS_RR_TYPE_CNAME, 0,
@@ -568,7 +570,7 @@ TEST(test_the_first_source_wins)
                      "sources: [records, cluster], records: ['web 60 A 10.9.9.9']}]\n");
     commit(&running);
 
-    /* An order of a newer release leaves the last that was understood. */
+    /* If a newer release writes an unknown source order, the last valid order stays in effect. */
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources",
                hm_bytes_of_text("of_tomorrow"));
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal of_tomorrow", hm_bytes_of_text("x"));
@@ -603,8 +605,8 @@ TEST(test_leftover_records_do_not_displace_the_configuration)
     stop(&running);
 }
 
-/* Two people change one zone, each in the file of another server: neither takes back what the other
- * one has changed. */
+/* Two operators change one zone, in files on different servers. Neither reload reverts the other
+ * operator's change. */
 TEST(test_a_reload_commits_what_it_has_changed)
 {
     struct running running = {0};
@@ -637,7 +639,8 @@ TEST(test_a_reload_commits_what_it_has_changed)
     stop(&running);
 }
 
-/* No newer change is in the way, but what the name has. */
+/* The request is rejected because of the name's existing records, not because of a concurrent
+ * change. */
 TEST(test_a_refusal_is_no_conflict)
 {
     struct running running = {0};
@@ -652,8 +655,8 @@ TEST(test_a_refusal_is_no_conflict)
 
 #define ZONE_HEX "04636f727008696e7465726e616c00"
 
-/* A name that ends in the zone's is complete without its last dot, too: as the name of a record,
- * and in its data. */
+/* A name that ends in the zone's name is absolute even without a trailing dot, both as an owner
+ * and in record data. */
 TEST(test_complete_names)
 {
     static const struct {
@@ -676,7 +679,7 @@ TEST(test_complete_names)
         {"SVCB", "0 web.example.org.", "0 web.example.org."},
         {"TXT", "mail.corp.internal", "\"mail.corp.internal\""},
         {"CAA", "0 issue \"ca.corp.internal\"", "0 issue \"ca.corp.internal\""},
-        /* A quote would be open to the end of the zone file. */
+        /* An unescaped quote would stay open until the end of the zone file. */
         {"NSEC", "\\\". A", "\\\". A"},
         {"CAA", "0 issue \"\"", "0 issue \"\""},
         {"APL", "1:10.0.0.0/8 !1:10.1.0.0/16", "1:10.0.0.0/8 !1:10.1.0.0/16"},
@@ -713,7 +716,7 @@ TEST(test_complete_names)
     stop(&running);
 }
 
-/* What `dns query --trace` and the page say agrees with the answer. */
+/* The explanation in `dns query --trace` and in the web UI agrees with the response. */
 TEST(test_why_agrees_with_the_answer)
 {
     static const struct {
@@ -752,8 +755,8 @@ TEST(test_why_agrees_with_the_answer)
     stop(&running);
 }
 
-/* The holder of a name is who answers for it. A record that an earlier release has taken, and this
- * one refuses, keeps no node from starting. */
+/* The source that takes precedence for a name serves it. A record that an earlier release
+ * accepted, and this release rejects, does not prevent a node from starting. */
 TEST(test_records_that_come_first)
 {
     struct running running = {0};
@@ -810,7 +813,7 @@ TEST(test_wrong_records_of_a_file)
     }
 }
 
-/* A zone that hides something is not served before its settings are committed. */
+/* A zone that filters by tag is not served until its settings are committed. */
 TEST(test_shown_tags)
 {
     struct running running = {0};
@@ -826,10 +829,10 @@ TEST(test_shown_tags)
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
     expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
 
-    /* What a newer release says cannot be read: nothing is told. */
+    /* An option written by a newer release cannot be parsed, so nothing new is published. */
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal show", BYTES("tag ssd\nzone b"));
     expect(&running, "h1.host.corp.internal", LDNS_RR_TYPE_A, 0,
-           "h1.host.corp.internal. 60 IN A 10.0.0.5"); /* the last that was understood */
+           "h1.host.corp.internal. 60 IN A 10.0.0.5"); /* the last valid option applies */
     reload(&running, "zones: [{name: corp.internal}]\n");
     commit(&running);
     assert_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal show"));
@@ -840,7 +843,7 @@ TEST(test_shown_tags)
     stop(&running);
 }
 
-/* A server that takes connections and never answers. */
+/* Starts a server that accepts connections and never responds. */
 static int start_silent_primary(char zones[128])
 {
     struct hm_addr addr = {4, {127, 0, 0, 1}, 0};
@@ -857,7 +860,7 @@ static void expect_connection(int fd)
     assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 20000), 1);
 }
 
-/* People name another primary because the old one does not answer: the new one is asked at once. */
+/* When the operator replaces an unresponsive primary, the new primary is queried immediately. */
 TEST(test_another_primary_is_queried_at_once)
 {
     struct running running = {0};

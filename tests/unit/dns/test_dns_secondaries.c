@@ -1,4 +1,4 @@
-/* The setting `transfer` of a zone: parsing, encoding and decoding. */
+/* Tests parsing, encoding and decoding of a zone's `transfer` setting. */
 #include "core/conf/error_list.h"
 #include "core/conf/parser.h"
 #include "dns_processor/settings/secondaries.h"
@@ -11,7 +11,7 @@ static const struct hm_conf_key key = {
     .name = "transfer", .type = HM_CONF_MAP, .child = &hm_dns_transfer_schema, .help = "it"};
 static const struct hm_conf_schema schema = {&key, 1, "a zone"};
 
-/* The value of a setting; `error`: the sentence that refuses it, NULL for none. */
+/* Returns the encoded value of a setting. `error` is the expected error message, or NULL. */
 static struct hm_buf value_of(const char *text, const char *error)
 {
     struct hm_conf_errors errors = {0};
@@ -42,7 +42,7 @@ static struct hm_dns_name name_of(const char *text)
     return name;
 }
 
-/* Each of several keys will do; the first one alone for a node of release 0.4. */
+/* Any of several keys is accepted. A node of release 0.4 uses only the first key. */
 TEST(test_several_keys)
 {
     static const char text[] = "transfer: {tsig: [ns2, k8s, third]}";
@@ -83,19 +83,19 @@ TEST(test_from_a_file)
     assert_int_equal(read.key_count, 1);
     assert_memory_equal(read.keys[0].wire, "\003ns2", 5);
     hm_dns_secondaries_fini(&read);
-    for (size_t size = 0; size < value.size; size++) { /* of another release, or broken */
+    for (size_t size = 0; size < value.size; size++) { /* every truncation is rejected */
         assert_false(hm_dns_secondaries_read((struct hm_bytes){value.data, size},
                                              (struct hm_bytes){0}, &read));
     }
     hm_buf_fini(&value);
-    static const uint8_t endless[] = {0, 1, 0x80, 0}; /* the name of its key does not end */
+    static const uint8_t endless[] = {0, 1, 0x80, 0}; /* an unterminated key name */
     assert_false(hm_dns_secondaries_read((struct hm_bytes){endless, sizeof endless},
                                          (struct hm_bytes){0}, &read));
     value = value_of("{}", NULL);
     assert_int_equal(value.size, 0);
 }
 
-/* All nodes commit the same bytes for files that say the same. */
+/* Equivalent files encode to the same bytes on all nodes. */
 TEST(test_same_bytes)
 {
     struct hm_buf value = value_of("transfer: {to: [10.0.1.0/24, 10.0.0.53]}", NULL);

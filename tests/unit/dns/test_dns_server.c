@@ -1,4 +1,4 @@
-/* The DNS server over real sockets on loopback. */
+/* Tests the DNS server over real sockets on loopback. */
 #include "core/base/memory.h"
 #include "dns_processor/server/server.h"
 #include "dns_processor/server/socket.h"
@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define DEADLINE_S 20 /* for whatever should come */
+#define DEADLINE_S 20 /* timeout for every expected reply */
 
 struct running {
     struct dns_fixture fixture;
@@ -103,7 +103,7 @@ static int dial(struct running *running, const char *ip, int type)
     return connected_to(ip, hm_dns_server_address(running->server, 0).port, type);
 }
 
-/* Sends a question; with a length before it when `framed`. */
+/* Sends a query, with a length prefix if `framed` is true. */
 static void send_query(int fd, const char *name, ldns_rr_type type, bool framed)
 {
     size_t size;
@@ -121,14 +121,15 @@ static void send_question(int fd, const char *name, bool framed)
     send_query(fd, name, LDNS_RR_TYPE_A, framed);
 }
 
-/* Reads one framed answer; how many records it has, -1 at the end of the connection. */
+/* Reads one length-prefixed response. Returns its record count, or -1 if the connection was
+ * closed. */
 static int read_answer(int fd)
 {
     static uint8_t packet[HM_DNS_TCP_MAX];
     uint8_t length[2];
     ssize_t came = recv(fd, length, 2, MSG_WAITALL);
     if (came != 2) {
-        assert_true(came == 0 || errno == ECONNRESET); /* not the deadline */
+        assert_true(came == 0 || errno == ECONNRESET); /* not a timeout */
         return -1;
     }
     size_t size = hm_dns_get16(length);
@@ -158,7 +159,7 @@ TEST(test_a_stock_resolver, set_up, tear_down)
     const struct {
         const char *name;
         size_t records;
-    } rows[] = {{"web.corp.internal", 2}, {"many.corp.internal", 3500}}; /* the second by TCP */
+    } rows[] = {{"web.corp.internal", 2}, {"many.corp.internal", 3500}}; /* the second needs TCP */
     for (size_t i = 0; i < 2; i++) {
         ldns_rdf *name = ldns_dname_new_frm_str(rows[i].name);
         ldns_pkt *packet = NULL;
@@ -187,7 +188,7 @@ TEST(test_wildcards_answer_from_the_address_queried, set_up, tear_down)
     assert_true(hm_addr_parse("::", 0, &both[1]));
     struct hm_dns_server_config config = config_of(running, both, 2);
     start(running, &config);
-    /* A connected socket takes only what comes from the address that it asked. */
+    /* A connected socket accepts only datagrams from the address that it queried. */
     assert_udp_answers(dial(running, "127.0.0.2", SOCK_DGRAM));
     assert_udp_answers(dial(running, "127.0.0.3", SOCK_DGRAM));
     int v6 = connected_to("::1", hm_dns_server_address(running->server, 1).port, SOCK_DGRAM);
@@ -238,13 +239,14 @@ TEST(test_tcp_pipelining_and_pieces, set_up, tear_down)
     LDNS_FREE(question);
     assert_int_equal(read_answer(fd), 2);
     send_question(fd, "web.corp.internal", true);
-    assert_int_equal(shutdown(fd, SHUT_WR), 0); /* what was asked before is answered */
+    assert_int_equal(shutdown(fd, SHUT_WR), 0); /* queries sent earlier still get responses */
     assert_int_equal(read_answer(fd), 2);
     assert_int_equal(read_answer(fd), -1);
     close(fd);
 }
 
-/* A client that asks for megabytes and reads late costs one answer at a time, and gets all. */
+/* A client that requests megabytes and reads slowly has one response buffered at a time, and
+ * receives all responses. */
 TEST(test_tcp_a_slow_reader, set_up, tear_down)
 {
     struct running *running = *given;
@@ -263,19 +265,19 @@ TEST(test_tcp_a_slow_reader, set_up, tear_down)
     close(fd);
 }
 
-/* An answer of many messages, as a transfer is. */
+/* A multi-message response, like a zone transfer. */
 struct long_answer {
     struct hm_dns_transferrer transferrer;
     struct hm_dns_stream stream;
     unsigned messages;
     unsigned written; /* read by the test while the server's thread writes */
-    int ended;        /* 1: whole, -1: the connection ended before */
+    int ended;        /* 1: complete; -1: the connection closed early */
 };
 
 static size_t write_long(uint8_t *out, unsigned id)
 {
     memset(out, 0, HM_DNS_TCP_MAX);
-    hm_dns_put16(out + 6, (uint16_t)id); /* read_answer gives this */
+    hm_dns_put16(out + 6, (uint16_t)id); /* the value that read_answer returns */
     return HM_DNS_TCP_MAX;
 }
 
@@ -331,15 +333,16 @@ TEST(test_tcp_an_answer_of_many_messages, set_up, tear_down)
     start_transferring(running, &answer, 1000, 60000);
     int fd = dial(running, "127.0.0.1", SOCK_STREAM);
     send_query(fd, "corp.internal", LDNS_RR_TYPE_AXFR, true);
-    send_question(fd, "web.corp.internal", true); /* is answered behind it */
+    send_question(fd, "web.corp.internal", true); /* served after the transfer */
     assert_int_equal(read_answer(fd), 1);
     int other = dial(running, "127.0.0.1", SOCK_STREAM);
-    for (size_t i = 0; i < 100; i++) { /* meanwhile nobody reads the long one */
+    for (size_t i = 0; i < 100; i++) { /* the transfer is not read meanwhile */
         send_question(other, "web.corp.internal", true);
         assert_int_equal(read_answer(other), 2);
     }
     close(other);
-    assert_in_range(__atomic_load_n(&answer.written, __ATOMIC_SEQ_CST), 1, 300); /* of 64 KiB */
+    /* Messages of 64 KiB. */
+    assert_in_range(__atomic_load_n(&answer.written, __ATOMIC_SEQ_CST), 1, 300);
     for (int i = 2; i <= 1000; i++) {
         assert_int_equal(read_answer(fd), i);
     }
@@ -356,7 +359,7 @@ TEST(test_tcp_ends_a_stalled_answer, set_up, tear_down)
     int fd = dial(running, "127.0.0.1", SOCK_STREAM);
     send_query(fd, "corp.internal", LDNS_RR_TYPE_AXFR, true);
     assert_int_equal(read_answer(fd), 1);
-    int other = dial(running, "127.0.0.1", SOCK_STREAM); /* idle, it is closed after the other */
+    int other = dial(running, "127.0.0.1", SOCK_STREAM); /* idle, so it is closed after `fd` */
     while (read_answer(other) >= 0) {
     }
     hm_dns_server_stop(running->server);
@@ -393,7 +396,7 @@ TEST(test_tcp_a_flood_closes_the_oldest, set_up, tear_down)
     struct running *running = *given;
     start_on(running, "127.0.0.1", 60000);
     int fds[5];
-    for (size_t i = 0; i < 5; i++) { /* one more than there is room for */
+    for (size_t i = 0; i < 5; i++) { /* one more than the connection limit */
         if (i == 4) {
             send_question(fds[0], "web.corp.internal", true);
             assert_int_equal(read_answer(fds[0]), 2);
@@ -402,7 +405,7 @@ TEST(test_tcp_a_flood_closes_the_oldest, set_up, tear_down)
         send_question(fds[i], "web.corp.internal", true);
         assert_int_equal(read_answer(fds[i]), 2);
     }
-    assert_int_equal(read_answer(fds[1]), -1); /* the one that was silent for longest */
+    assert_int_equal(read_answer(fds[1]), -1); /* the longest idle connection */
     send_question(fds[0], "web.corp.internal", true);
     assert_int_equal(read_answer(fds[0]), 2);
     send_question(fds[4], "web.corp.internal", true);
@@ -427,7 +430,7 @@ TEST(test_addresses_come_and_go, set_up, tear_down)
     struct hm_addr second;
     int connection = dial(running, "127.0.0.1", SOCK_STREAM);
     assert_int_equal(hm_dns_server_open(running->server, &first, NULL), HM_BUSY);
-    run(running); /* what is refused changes nothing, for connections neither */
+    run(running); /* a failed open does not affect existing connections */
     send_question(connection, "web.corp.internal", true);
     assert_int_equal(read_answer(connection), 2);
     close(connection);
@@ -440,7 +443,7 @@ TEST(test_addresses_come_and_go, set_up, tear_down)
     assert_udp_answers(connected_to("127.0.0.2", second.port, SOCK_DGRAM));
     hm_dns_server_close(running->server, 0);
     int early = connected_to("127.0.0.2", second.port, SOCK_DGRAM);
-    send_question(early, "web.corp.internal", false); /* it waits */
+    send_question(early, "web.corp.internal", false); /* queued in the socket */
     run(running);
     assert_udp_answers(early);
     assert_int_equal(hm_dns_server_address_count(running->server), 1);
@@ -448,10 +451,10 @@ TEST(test_addresses_come_and_go, set_up, tear_down)
     assert_true(free_again >= 0);
     close(free_again);
     struct hm_dns_counters counters = hm_dns_server_counters(running->server);
-    assert_true(hm_dns_counters_queries(&counters) >= 4); /* all that there were */
+    assert_true(hm_dns_counters_queries(&counters) >= 4); /* includes closed listeners */
 }
 
-/* The error names this very process. */
+/* Checks that the "address in use" error identifies this process. */
 static void assert_in_use(struct running *running, const struct hm_addr *addr, const char *protocol)
 {
     struct hm_dns_server_config config = config_of(running, addr, 1);
@@ -488,7 +491,6 @@ TEST(test_a_port_in_use, set_up, tear_down)
     }
 }
 
-/* DHCP or VRRP may bring it later: the sockets wait for it, and the others answer meanwhile. */
 /* ---- sockets that outlive a server ---- */
 
 struct keeper {
@@ -542,7 +544,7 @@ static void drop(void *context, const char *name)
     keeper->count = left;
 }
 
-/* Starts it once more at the same address, with another number of threads. */
+/* Restarts the server at the same address with `threads` threads. */
 static void start_again(struct running *running, const struct hm_module_io *io, unsigned threads)
 {
     struct hm_addr addr = hm_dns_server_address(running->server, 0);
@@ -601,7 +603,7 @@ struct requester {
     unsigned lost;
 };
 
-/* Asks one question after the other, and counts those without an answer or a refusal. */
+/* Sends queries in a loop, and counts those that get neither a response nor a refusal. */
 static void *ask_on(void *argument)
 {
     struct requester *requester = argument;
@@ -614,7 +616,8 @@ static void *ask_on(void *argument)
     return NULL;
 }
 
-/* Who gets no answer and no refusal waits for a time-out before another server is asked. */
+/* A query that gets neither a response nor a refusal makes the client wait for a timeout before
+ * it tries another server. */
 TEST(test_a_restart_delays_no_client, set_up, tear_down)
 {
     enum { ASKERS = 3, RESTARTS = 300 };
@@ -673,10 +676,12 @@ static void expect_source(const char *const *own, const char *to, const char *so
     assert_string_equal(text, source);
 }
 
-/* Other servers know this one by an address at which it listens. */
+/* The source address must be a listen address, because other servers know this server by that
+ * address. */
 TEST(test_where_it_sends_from)
 {
-    expect_source(LIST("127.0.0.2", "127.0.0.1"), "127.0.0.9", "127.0.0.1"); /* as the system */
+    /* The kernel's choice. */
+    expect_source(LIST("127.0.0.2", "127.0.0.1"), "127.0.0.9", "127.0.0.1");
     expect_source(LIST("::1", "127.0.0.3", "127.0.0.2"), "127.0.0.9", "127.0.0.3");
     expect_source(LIST("0.0.0.0"), "127.0.0.9", "127.0.0.1");
     expect_source(LIST("::1"), "127.0.0.9", "");

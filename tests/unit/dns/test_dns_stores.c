@@ -1,6 +1,7 @@
-/* Puts the same records into both stores from which queries are answered, the map of live names and
- * the image of a zone, and asks both the same: their answers are alike, but for what normalize()
- * lists. The zones are small and random, so that names meet in all ways. */
+/* Differential test of the two stores that serve queries: the map of live names and the zone
+ * image. Both stores get the same records and queries, and their responses must be equal except
+ * as listed in normalize(). The zones are small and random, so that names overlap in every
+ * possible way. */
 #include "core/base/random.h"
 #include "dns_processor/records/static_records.h"
 #include "tests/unit/dns/dns_fixture.h"
@@ -18,14 +19,15 @@
 
 /* ---- random zones ---- */
 
-/* A name of up to three labels below the zone: few enough that most meet others. */
+/* Generates a name of up to three labels below the zone, from so few labels that most names
+ * overlap. */
 static void make_name(struct hm_random *random, char out[64])
 {
     static const char *const labels[] = {"a", "b", "c", "*"};
     size_t size = 0;
     out[0] = '\0';
     for (uint64_t count = 1 + hm_random_below(random, 3); count > 0; count--) {
-        /* A wildcard is the first label. */
+        /* A wildcard may only be the first label. */
         size_t most = size ? 3 : 4;
         size +=
             (size_t)snprintf(out + size, 64 - size, "%s.", labels[hm_random_below(random, most)]);
@@ -42,12 +44,12 @@ static bool is_below(const char *name, const char *above)
 
 struct names {
     char text[NAMES_MAX][64];
-    char kind[NAMES_MAX]; /* of its records: A, C(NAME), D(NAME), N(S), M(X) */
+    char kind[NAMES_MAX]; /* record type: A, C(NAME), D(NAME), N(S), M(X) */
     size_t count;
 };
 
-/* The records of a name, unless it has some, or a delegation above or below it keeps it out. Names
- * below a DNAME are hidden. */
+/* Adds records for a random name, unless the name already has records or conflicts with a
+ * delegation above or below it. Names below a DNAME are hidden. */
 static void add_name(struct hm_random *random, struct names *names, char *zone, size_t *size)
 {
     static const char kinds[] = "AAAMMCCDNN";
@@ -108,7 +110,7 @@ static struct hm_dns_set set_of(const struct hm_dns_image_set *from)
     return set;
 }
 
-/* Puts a name into the map, where each delegation is a zone of its own. */
+/* Puts a name into the map, where each delegation is a separate zone. */
 static void put_name(struct dns_fixture *fixture, const struct hm_dns_image_name *from)
 {
     struct hm_dns_set sets[8];
@@ -139,7 +141,8 @@ static void fill_map(struct dns_fixture *fixture, const struct hm_dns_image *ima
     }
 }
 
-/* A map whose zone is another server's, so that all queries are answered from the image. */
+/* Returns a map in which the zone belongs to another server, so that the image serves all
+ * queries. */
 static struct hm_dns_map *map_of_image(const struct hm_dns_image *image)
 {
     struct hm_dns_map *map = hm_dns_map_new();
@@ -151,7 +154,8 @@ static struct hm_dns_map *map_of_image(const struct hm_dns_image *image)
 
 /* ---- comparing ---- */
 
-/* What may differ: of all types (ANY) each answers with one, not always the same. */
+/* Normalizes a section. For ANY queries, each store returns one type, and the stores may choose
+ * different types. */
 static void put_section(const ldns_rr_list *list, bool is_any, struct hm_buf *out)
 {
     ldns_rr_list *sorted = ldns_rr_list_clone(list);

@@ -1,5 +1,5 @@
-/* Outgoing zone transfers, parsed with ldns: a secondary gets the zone, as a whole or by its
- * differences. */
+/* Tests outgoing zone transfers, both full (AXFR) and incremental (IXFR), by parsing them with
+ * ldns. */
 #include "core/base/random.h"
 #include "dns_processor/axfr/transfer_messages.h"
 #include "tests/unit/dns/dns_fixture.h"
@@ -25,8 +25,8 @@ static struct hm_bytes soa_of(struct hm_buf *out, uint32_t serial)
     return hm_buf_view(out);
 }
 
-/* Puts `addresses` A records and a CNAME's or MX's target at a name, or removes the name for 0. It
- * becomes the image that the caller owns. */
+/* Puts `addresses` A records and a CNAME or MX target at a name, or removes the name if
+ * `addresses` is 0. Replaces `*image`, which the caller owns. */
 static void change_name(struct hm_dns_image **image, uint32_t serial, const char *text,
                         unsigned addresses, uint32_t ttl)
 {
@@ -82,7 +82,7 @@ static struct hm_dns_transfer *begin(ldns_rr_type type, struct hm_dns_image *con
     return transfer;
 }
 
-/* Takes all messages and ends the transfer. */
+/* Reads all messages and ends the transfer. */
 static struct taken take_all(struct hm_dns_transfer *transfer)
 {
     static uint8_t out[HM_DNS_TCP_MAX];
@@ -96,7 +96,7 @@ static struct taken take_all(struct hm_dns_transfer *transfer)
         assert_true(ldns_pkt_qr(message) && ldns_pkt_aa(message));
         assert_int_equal(ldns_pkt_qdcount(message), 1);
         assert_true(ldns_rr_list_push_rr_list(taken.records, ldns_pkt_answer(message)));
-        ldns_rr_list_free(ldns_pkt_answer(message)); /* its records live on */
+        ldns_rr_list_free(ldns_pkt_answer(message)); /* the records are not freed */
         ldns_pkt_set_answer(message, NULL);
         ldns_pkt_set_ancount(message, 0);
         ldns_pkt_free(message);
@@ -120,7 +120,7 @@ static bool is_same(const ldns_rr *a, const ldns_rr *b)
     return ldns_rr_compare(a, b) == 0 && ldns_rr_ttl(a) == ldns_rr_ttl(b);
 }
 
-/* Takes a record out of the zone that the secondary has; it has to be there. */
+/* Removes a record, which must exist, from the secondary's zone. */
 static void drop_record(ldns_rr_list *zone, const ldns_rr *record)
 {
     size_t count = ldns_rr_list_rr_count(zone);
@@ -159,7 +159,7 @@ static ldns_rr_list *take_zone(struct hm_dns_image *image)
     return records;
 }
 
-/* Carries out an IXFR (RFC 1995, section 4). */
+/* Applies an IXFR (RFC 1995, section 4). */
 static void apply(ldns_rr_list *zone, const ldns_rr_list *steps, uint32_t from, uint32_t to)
 {
     size_t last = ldns_rr_list_rr_count(steps) - 1;
@@ -234,7 +234,7 @@ TEST(test_differences)
     struct hm_dns_image *versions[VERSIONS];
     struct hm_random random;
     hm_random_init(&random, 1);
-    versions[0] = empty_zone(UINT32_MAX - 50); /* serials are a circle */
+    versions[0] = empty_zone(UINT32_MAX - 50); /* serials will wrap around */
     for (uint32_t i = 1; i < VERSIONS; i++) {
         char text[64];
         snprintf(text, sizeof text, "n%u.corp.internal", (unsigned)hm_random_below(&random, NAMES));
@@ -270,7 +270,8 @@ TEST(test_nothing_new)
     hm_dns_image_release(image);
 }
 
-/* What does not fit into one message goes on in the next, and what fits none ends the transfer. */
+/* Records that do not fit into a message continue in the next message. A record that fits into
+ * no message aborts the transfer. */
 TEST(test_small_messages)
 {
     uint8_t out[HM_DNS_UDP_MIN];

@@ -1,4 +1,5 @@
-/* TSIG: exchanges with ldns in both roles, messages that Python has signed, and every refusal. */
+/* Tests TSIG: exchanges with ldns as client and as server, messages signed by Python, and every
+ * reason for rejection. */
 #include "dns_processor/wire/tsig_keys.h"
 #include "tests/unit/dns/dns_fixture.h"
 #include "tests/unit/test.h"
@@ -19,7 +20,7 @@ static const struct {
 };
 #define VECTOR_TIME 1700000000u
 
-/* The algorithms that ldns has. */
+/* The algorithms that ldns supports. */
 static const struct {
     enum hm_dns_tsig_algorithm algorithm;
     const char *name;
@@ -70,7 +71,7 @@ static ldns_pkt *parse(const struct message *message)
     return packet;
 }
 
-/* What ldns makes of a message: signed, and when. The caller frees the MAC. */
+/* Signs a message with ldns, and stores the signing time in `*time`. The caller frees the MAC. */
 static struct message sign_by_ldns(bool answer, const char *algorithm, const ldns_rdf *before,
                                    bool next, ldns_rdf **mac, uint64_t *time)
 {
@@ -159,7 +160,7 @@ TEST(test_queries_ldns)
     }
 }
 
-/* Also MACs that are cut: to half their size they are good, below that not (section 5.2.2.1). */
+/* Includes truncated MACs, which are valid down to half their size (section 5.2.2.1). */
 TEST(test_vectors)
 {
     static const size_t full[] = {32, 48, 64};
@@ -180,7 +181,7 @@ TEST(test_vectors)
     }
 }
 
-/* A request that is refused with `error`, as the client learns it from the answer. */
+/* Checks that a request is rejected, and that the client reads `error` from the response. */
 static void refused(const struct hm_dns_tsig_key *requester, const struct hm_dns_tsig_key *known,
                     uint64_t now, uint16_t error)
 {
@@ -219,7 +220,7 @@ TEST(test_refusals)
     refused(&key, &key, VECTOR_TIME - FUDGE - 1, 18);
 }
 
-/* No byte can be changed, and no part is a whole message. */
+/* Verification fails if any byte is changed or the message is truncated. */
 TEST(test_changed)
 {
     struct hm_dns_tsig_key key = make_key(HM_DNS_TSIG_SHA256);
@@ -231,7 +232,7 @@ TEST(test_changed)
         size_t size = vectors[0].size;
         enum hm_dns_tsig_result result =
             hm_dns_tsig_verify_request(message, &size, VECTOR_TIME, find_key, &key, &tsig);
-        if (at >= 2) { /* the id: the signature has the one that counts */
+        if (at >= 2) { /* skip the id: TSIG signs its own copy of the id */
             assert_int_not_equal(result, HM_DNS_TSIG_GOOD);
         }
         memcpy(message, vectors[0].message, sizeof message);
@@ -249,7 +250,7 @@ TEST(test_unsigned_between)
     hm_dns_tsig_start(&client, &key);
     struct message message = make_message(true);
     assert_int_equal(hm_dns_tsig_verify_answer(&client, message.bytes, &message.size, VECTOR_TIME),
-                     HM_DNS_TSIG_BAD); /* the first is signed */
+                     HM_DNS_TSIG_BAD); /* the first message must be signed */
     struct hm_dns_tsig server = client;
     server.error = 0;
     message.size = hm_dns_tsig_sign(&server, message.bytes, message.size, VECTOR_TIME);
@@ -266,7 +267,7 @@ TEST(test_unsigned_between)
                      HM_DNS_TSIG_BAD);
     message.size = hm_dns_tsig_sign(&server, message.bytes, message.size, VECTOR_TIME);
     assert_int_equal(hm_dns_tsig_verify_answer(&client, message.bytes, &message.size, VECTOR_TIME),
-                     HM_DNS_TSIG_BAD); /* it does not cover the 99 */
+                     HM_DNS_TSIG_BAD); /* the MAC omits the 99 unsigned messages */
 }
 
 TEST(test_unsigned_request)
@@ -280,7 +281,7 @@ TEST(test_unsigned_request)
     assert_int_equal(message.size, size);
 }
 
-/* What the server answers to a signed query; ldns verifies it. */
+/* Returns the server's response to a signed query, verified by ldns. */
 static ldns_pkt *ask_signed(struct dns_fixture *fixture, const char *name, bool tcp)
 {
     ldns_pkt *packet =

@@ -1,4 +1,4 @@
-/* DNS updates that share a write: each is checked separately. */
+/* Tests that dynamic DNS updates are validated separately when they are batched into one write. */
 #include "dns_processor/role/cluster_names/cluster_view.h"
 #include "dns_processor/role/updates/update_batch.h"
 #include "dns_processor/role/updates/update_signatures.h"
@@ -35,7 +35,7 @@ static struct hm_dns *role(struct fixture *fixture)
     return fixture->running.ctx.state;
 }
 
-/* Another batch, for the zone as it is committed now. */
+/* Starts a new batch against the currently committed zone. */
 static void begin(struct fixture *fixture)
 {
     hm_dns_update_batch_clear(&fixture->batch);
@@ -102,7 +102,7 @@ static enum hm_dns_update_result add(struct fixture *fixture, const char *key, c
     return judge(fixture, key, &(struct hm_dns_update){.changes = &change, .change_count = 1});
 }
 
-/* The batch is written and committed. */
+/* Writes and commits the batch. */
 static void write_batch(struct fixture *fixture)
 {
     struct running *running = &fixture->running;
@@ -128,7 +128,7 @@ TEST(test_several_updates_of_one_name, set_up, tear_down)
     write_batch(fixture);
     assert_int_equal(fixture->batch.write.changes_count, 1);
     ldns_pkt *answer = ask_dns(&fixture->running, "a.corp.internal", LDNS_RR_TYPE_A);
-    assert_int_equal(ldns_pkt_ancount(answer), 2); /* not that of the refused one */
+    assert_int_equal(ldns_pkt_ancount(answer), 2); /* excludes the refused update's record */
     ldns_pkt_free(answer);
     begin(fixture);
     assert_int_equal(judge(fixture, "all", &first), HM_DNS_UPDATE_DECIDED);
@@ -160,8 +160,8 @@ TEST(test_grants, set_up, tear_down)
     assert_false(hm_dns_grants_know(&fixture->zone.grants, &key));
 }
 
-/* 250 names are in one write; more wait for the next one, or are refused when one update has them
- * all. */
+/* A write holds at most 250 names. Further updates wait for the next write, and a single update
+ * with more names is refused. */
 TEST(test_limits, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -197,7 +197,7 @@ TEST(test_limits, set_up, tear_down)
     assert_int_equal(judge(fixture, "all", &large), HM_DNS_UPDATE_ACCEPTED);
 }
 
-/* A key that fills the zone with names leaves room for `dns add`. */
+/* A key that fills the zone with names still leaves capacity for `dns add`. */
 TEST(test_space_for_others, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -216,7 +216,7 @@ TEST(test_space_for_others, set_up, tear_down)
     assert_int_equal(add(fixture, "all", "more.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_DECIDED);
     assert_int_equal(fixture->rcode, HM_DNS_REFUSED);
     assert_int_equal(add(fixture, "all", "n7.corp.internal", "\2\2\2\2"), HM_DNS_UPDATE_ACCEPTED);
-    /* One name in place of another one. */
+    /* Replace one name with a new name. */
     struct hm_dns_update_record swap[] = {
         address("more.corp.internal", "\1\1\1\1"),
         {.name = name_of("n8.corp.internal"), .type = HM_DNS_ANY, .rr_class = HM_DNS_CLASS_ANY}};
@@ -226,7 +226,7 @@ TEST(test_space_for_others, set_up, tear_down)
     hm_buf_fini(&value);
 }
 
-/* A name that somebody else has changed is written apart from others from then on. */
+/* After a conflict, the contested name is written separately from other names. */
 TEST(test_conflicts, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -263,7 +263,7 @@ static struct hm_dns_tsig signed_at(uint64_t second, unsigned number)
     return tsig;
 }
 
-/* Writes the signatures of updates that were signed in a second, and commits them. */
+/* Writes and commits the signatures of `count` updates that were signed at time `second`. */
 static void write_signatures(struct fixture *fixture, uint64_t second, unsigned first,
                              unsigned count)
 {
@@ -283,7 +283,7 @@ static void write_signatures(struct fixture *fixture, uint64_t second, unsigned 
     assert_int_equal(decide(&fixture->running), HM_OK);
 }
 
-/* The signatures of answered updates are found with their answers, and go with their age. */
+/* The signatures of completed updates are stored with their rcodes, and expire with age. */
 TEST(test_signatures, set_up, tear_down)
 {
     struct fixture *fixture = *given;

@@ -1,5 +1,5 @@
-/* Orders to the thread that writes the answers: their sequence, replaced orders, and waiting for
- * them. */
+/* Tests the job ("order") queue of the DNS writer thread: execution order, replacement of
+ * pending jobs, and completion notices. */
 #include "core/base/memory.h"
 #include "dns_processor/answers/map_writer.h"
 #include "tests/unit/dns/dns_fixture.h"
@@ -9,14 +9,13 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The writer of a zone, which stands still while `gate` is locked and an order `stand` is under
- * way. */
+/* A zone writer. The `stand` job blocks the writer for as long as `gate` is locked. */
 struct world {
     struct dns_fixture fixture;
     struct hm_dns_writer *writer;
     pthread_mutex_t gate;
-    unsigned reported;  /* how often it was told that an order is done */
-    unsigned addresses; /* that `look` has found */
+    unsigned reported;  /* number of completion notices */
+    unsigned addresses; /* number of addresses that `look` found */
 };
 
 static void count_told(void *context)
@@ -65,7 +64,7 @@ static void stop(struct world *world)
     dns_fixture_fini(&world->fixture);
 }
 
-/* So many addresses at a name; 0: it goes. */
+/* Sets `name` to `count` addresses, or removes the name if `count` is 0. */
 static void put(struct world *world, const char *name, unsigned count)
 {
     struct hm_dns_set set = {.type = HM_DNS_A, .ttl = 5};
@@ -91,7 +90,7 @@ static void expect_addresses(struct world *world, const char *name, unsigned cou
     urcu_qsbr_thread_offline();
 }
 
-/* What runs finds all that was put before it, and nothing of what follows. */
+/* A job sees all changes that were queued before it, and none that were queued after it. */
 TEST(test_order)
 {
     static struct world world;
@@ -110,8 +109,8 @@ TEST(test_order)
     stop(&world);
 }
 
-/* While the writer stands still, far more changes of one name than may wait find a place; and who
- * has asked whether they are done is told, once. */
+/* While the writer is blocked, the queue accepts far more changes to one name than its nominal
+ * capacity. A caller that requested a completion notice receives exactly one. */
 TEST(test_a_later_order_replaces_one_that_waits)
 {
     static struct world world;
@@ -150,8 +149,8 @@ static void put_many(struct world *world, unsigned count)
     }
 }
 
-/* Whoever gives orders never waits, and is told when there is room for many more; what is left at
- * the end is done. */
+/* Submitting a job never blocks, and the caller is notified when the queue has space again. Jobs
+ * that remain at shutdown are completed. */
 TEST(test_many_names)
 {
     static struct world world;

@@ -1,5 +1,5 @@
-/* Answers from the state of a cluster: names, health, glue, reverse zones; and readers beside the
- * writer. */
+/* Tests DNS responses derived from the cluster state: names, health, glue and reverse zones.
+ * Also tests readers that run concurrently with the writer. */
 #include "core/base/memory.h"
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/answers/zone_builder.h"
@@ -11,12 +11,12 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A cluster of a few facts; a name of NULL ends each list. */
+/* A minimal description of a cluster. A NULL name ends each list. */
 struct fact_host {
     const char *name;
     const char *addresses[3];
     const char *tag;
-    size_t member_at; /* the number of its address as a member, from 1; 0: another one */
+    size_t member_at; /* 1-based index of the member address in `addresses`; 0: not listed */
 };
 struct fact_instance {
     const char *service;
@@ -39,7 +39,7 @@ struct world {
     struct fact_host hosts[8];
     struct fact_instance instances[32];
     struct fact_vhost vhosts[4];
-    size_t requested; /* how often for the instances of a service */
+    size_t requested; /* number of instance lookups */
 };
 
 static struct hm_addr addr_of(const char *text)
@@ -173,8 +173,9 @@ static void change_host(struct world *world, const char *name)
     hm_dns_build_host(world->build, &host);
 }
 
-/* Asserts what a question gets: "NXDOMAIN", "NODATA", "REFUSED", or the rdata of all records of the
- * answer in order, joined by commas; "|" and the owner and rdata of the additional ones follow. */
+/* Checks the response to a query. `wanted` is "NXDOMAIN", "NODATA", "REFUSED", or the
+ * comma-separated rdata of all answer records, followed by "|" and the text of each additional
+ * record. */
 static void expect(struct world *world, const char *name, ldns_rr_type type, const char *wanted)
 {
     urcu_qsbr_thread_online();
@@ -235,7 +236,7 @@ TEST(test_services)
     stop(&world);
 }
 
-/* HAProxy makes W / 256 + 1 of the weight W. */
+/* HAProxy converts the weight W to W / 256 + 1. */
 TEST(test_weights)
 {
     static struct world world = {
@@ -285,8 +286,7 @@ TEST(test_health)
     expect(&world, "web.strict.internal", LDNS_RR_TYPE_A, "NODATA");
     expect(&world, "_web._tcp.strict.internal", LDNS_RR_TYPE_SRV, "NODATA");
     for (size_t i = 0; i < 4; i++) {
-        world.instances[i].unserved =
-            true; /* all drained: no instance is served for want of a better one */
+        world.instances[i].unserved = true; /* all drained: none is served as a last resort */
     }
     assert_int_equal(hm_dns_build_service(world.build, &web), HM_DNS_SERVICE_HEALTHY);
     expect(&world, "web.corp.internal", LDNS_RR_TYPE_A, "NODATA");
@@ -305,8 +305,8 @@ TEST(test_answers_are_limited_and_rotated)
     }
     start_plain(&world);
     change_service(&world, "web");
-    /* Each of the others comes first as often, whether a client asks for this name alone or in turn
-     * with more questions, as getaddrinfo does. */
+    /* Every remaining address comes first equally often, whether a client queries only this name
+     * or interleaves other queries, as getaddrinfo does. */
     for (unsigned questions = 1; questions <= 4; questions++) {
         unsigned seen[21] = {0};
         for (unsigned round = 0; round < 1000 * questions; round++) {
@@ -317,7 +317,7 @@ TEST(test_answers_are_limited_and_rotated)
             seen[ldns_rdf_data(ldns_rr_rdf(first, 0))[3]] += round % questions == 0;
             ldns_pkt_free(packet);
         }
-        for (unsigned i = 1; i <= 20; i++) { /* suspects stay out while eight others are there */
+        for (unsigned i = 1; i <= 20; i++) { /* suspects are omitted if eight others exist */
             assert_in_range(seen[i], i <= 10 ? 0 : 90, i <= 10 ? 0 : 110);
         }
     }
@@ -341,7 +341,7 @@ TEST(test_hosts)
     world.hosts[1].name = NULL;
     change_host(&world, "h1");
     expect(&world, "h1.host.corp.internal", LDNS_RR_TYPE_A, "NXDOMAIN");
-    expect(&world, "host.corp.internal", LDNS_RR_TYPE_A, "NODATA"); /* h2 is there yet */
+    expect(&world, "host.corp.internal", LDNS_RR_TYPE_A, "NODATA"); /* h2 still exists */
     expect(&world, "h2.host.corp.internal", LDNS_RR_TYPE_A, "10.0.0.2");
     stop(&world);
 }
@@ -364,8 +364,8 @@ TEST(test_vhosts_and_what_wins_a_name)
     for (size_t i = 0; i < 3; i++) {
         hm_dns_build_vhost(world.build, world.vhosts[i].name);
     }
-    hm_dns_build_vhost(world.build, "www.example.org");          /* not ours: nothing */
-    hm_dns_build_vhost(world.build, "_shop._tcp.corp.internal"); /* nor a virtual host's place */
+    hm_dns_build_vhost(world.build, "www.example.org");          /* outside the zone: ignored */
+    hm_dns_build_vhost(world.build, "_shop._tcp.corp.internal"); /* not a valid virtual host */
     expect(&world, "_shop._tcp.corp.internal", LDNS_RR_TYPE_SRV,
            "10 1 80 h1.host.corp.internal.|h1.host.corp.internal. 60 IN A 10.0.0.1");
     expect(&world, "corp.internal", LDNS_RR_TYPE_A, "10.0.0.8");
@@ -392,7 +392,7 @@ TEST(test_vhosts_and_what_wins_a_name)
     stop(&world);
 }
 
-/* A service's own name is not taken over by a virtual host of another one. */
+/* A virtual host cannot take over the DNS name of a different service. */
 TEST(test_a_service_has_its_name)
 {
     static struct world world = {
@@ -414,7 +414,7 @@ TEST(test_a_service_has_its_name)
     }
     expect(&world, "web.corp.internal", LDNS_RR_TYPE_A, "10.0.0.1");
     world.instances[0].service = "api";
-    change_service(&world, "web"); /* nobody has it by name any more */
+    change_service(&world, "web"); /* no service has this name any more */
     expect(&world, "web.corp.internal", LDNS_RR_TYPE_A, "10.0.0.6");
     world.instances[0].service = "web";
     change_service(&world, "web");
@@ -461,7 +461,7 @@ TEST(test_reverse)
     change_host(&world, "h1");
     expect(&world, "1.1.0.10.in-addr.arpa", LDNS_RR_TYPE_PTR, "h2.host.corp.internal.");
     expect(&world, "7.1.0.10.in-addr.arpa", LDNS_RR_TYPE_PTR, "h1.host.corp.internal.");
-    /* Who lists the address of a member does not have his name there. */
+    /* A host that lists another member's address does not get that address's PTR record. */
     world.hosts[0].addresses[0] = "10.0.1.1";
     world.hosts[1].member_at = 1;
     change_host(&world, "h1");
@@ -482,7 +482,8 @@ TEST(test_zones_within_zones)
     stop(&world);
 }
 
-/* A service larger than 64 KiB of SRV records: over UDP it is cut, over TCP as much as fits. */
+/* A service has more than 64 KiB of SRV records. The UDP response is truncated, and the TCP
+ * response has as many records as fit. */
 TEST(test_a_service_beyond_tcp)
 {
     static struct dns_fixture fixture;
@@ -505,7 +506,7 @@ TEST(test_a_service_beyond_tcp)
     assert_int_equal(hm_dns_map_put(fixture.map, fixture.zone, &owner, &set, 1), HM_OK);
     struct dns_ask ask = {"_big._tcp.corp.internal", LDNS_RR_TYPE_SRV, .payload = 1232};
     ldns_pkt *packet;
-    for (unsigned i = 0; i < 3; i++) { /* the same each time, for those who take what came */
+    for (unsigned i = 0; i < 3; i++) { /* stable, for clients that use truncated responses */
         packet = dns_asked(&fixture, &ask);
         assert_true(ldns_pkt_tc(packet));
         assert_in_range(ldns_pkt_ancount(packet), 20, 40);
@@ -518,14 +519,15 @@ TEST(test_a_service_beyond_tcp)
     assert_in_range(ldns_pkt_ancount(packet), 1000, 2999);
     ldns_pkt_free(packet);
     hm_dns_set_fini(&set);
-    /* 700 fit, with extras whose owners are beyond the reach of pointers. */
+    /* 700 records fit, with additional records whose owners are beyond the range of compression
+     * pointers. */
     targets.instance_count = 700;
     assert_true(hm_dns_targets_srv_set(&targets, &hosts, &settings, &set));
     assert_int_equal(hm_dns_map_put(fixture.map, fixture.zone, &owner, &set, 1), HM_OK);
     fixture.answerer.rotation = 0;
     packet = dns_asked(&fixture, &ask);
     assert_int_equal(ldns_pkt_ancount(packet), 700);
-    assert_int_equal(ldns_pkt_arcount(packet), 700); /* OPT is told apart by ldns */
+    assert_int_equal(ldns_pkt_arcount(packet), 700); /* ldns does not count the OPT record */
     assert_string_equal(dns_rr_text(ldns_pkt_additional(packet), 699),
                         "h0699.host.corp.internal. 60 IN A 10.1.2.187");
     ldns_pkt_free(packet);
@@ -541,7 +543,8 @@ struct reader {
     uint64_t wrong;
 };
 
-/* Every answer is one of the two that the writer puts, whole: 10.0.0.1 to .4, or .1 to .8. */
+/* Reader thread. Every response must be one of the writer's two complete sets: 10.0.0.1 to .4,
+ * or .1 to .8. */
 static void *read_on(void *argument)
 {
     struct reader *reader = argument;
@@ -603,8 +606,8 @@ TEST(test_readers_concurrent_with_a_writer)
     dns_fixture_fini(&fixture);
 }
 
-/* What programs ask for that have asked Consul before, in a zone that has such names; a tag's name
- * is there as long as an instance has it. */
+/* Tests Consul-compatible names in a zone that enables them. A tag's name exists as long as an
+ * instance has the tag. */
 TEST(test_names_of_consul)
 {
     struct world world = {
@@ -649,8 +652,8 @@ TEST(test_names_of_consul)
     stop(&world);
 }
 
-/* SRV records lead to a name of the address, and only while an instance has it. A host that takes
- * the name does not get the clients. */
+/* SRV records point to a name derived from the address, which exists only while an instance has
+ * the address. A host that takes the same name does not receive the clients. */
 TEST(test_addresses_that_services_have_of_their_own)
 {
     struct hm_dns_shown_tags shown = {.limited = true, .count = 1, .tags = {hm_name_of("public")}};
@@ -672,12 +675,12 @@ TEST(test_addresses_that_services_have_of_their_own)
     expect(&world, "at-10-0-0-7.host.example.com", LDNS_RR_TYPE_A, "10.0.0.7");
     expect(&world, "at-10-0-0-8.host.example.com", LDNS_RR_TYPE_A, "NXDOMAIN");
     expect(&world, "at-10-0-0-8.host.corp.internal", LDNS_RR_TYPE_A, "10.0.0.8");
-    expect(&world, "h1.host.corp.internal", LDNS_RR_TYPE_A, "NXDOMAIN"); /* not composed yet */
+    expect(&world, "h1.host.corp.internal", LDNS_RR_TYPE_A, "NXDOMAIN"); /* not built yet */
     world.instances[3].service = NULL;
     change_service(&world, "web");
     expect(&world, "at-10-0-0-7.host.corp.internal", LDNS_RR_TYPE_A, "10.0.0.7");
     expect(&world, "at-10-0-0-8.host.corp.internal", LDNS_RR_TYPE_A, "NXDOMAIN");
-    /* A thousand of them do not take the square of the time. */
+    /* Many such hosts must not take quadratic time. */
     char names[20][16];
     for (size_t i = 0; i < HM_COUNT(names); i++) {
         snprintf(names[i], sizeof names[i], "at-10-0-1-%zu", i);
@@ -689,7 +692,7 @@ TEST(test_addresses_that_services_have_of_their_own)
     stop(&world);
 }
 
-/* An internal zone beside one that shows only what has the tag "public". */
+/* An internal zone, and a second zone that shows only entries with the tag "public". */
 TEST(test_zone_that_shows_tags)
 {
     struct world world = {
@@ -729,7 +732,8 @@ TEST(test_zone_that_shows_tags)
     expect(&world, "db.service.example.com", LDNS_RR_TYPE_A, "NXDOMAIN");
     expect(&world, "shop.example.com", LDNS_RR_TYPE_A, "10.0.0.9");
     expect(&world, "admin.example.com", LDNS_RR_TYPE_A, "NXDOMAIN");
-    /* A host has the tag itself, or an instance has: SRV records lead there. */
+    /* A host is visible if it has the tag, or if one of its instances does, because SRV records
+     * point to the host. */
     expect(&world, "h1.host.example.com", LDNS_RR_TYPE_A, "10.0.0.1");
     expect(&world, "h2.host.example.com", LDNS_RR_TYPE_A, "10.0.0.2");
     expect(&world, "h3.host.example.com", LDNS_RR_TYPE_A, "NXDOMAIN");
@@ -749,7 +753,7 @@ TEST(test_zone_that_shows_tags)
     expect(&world, "h1.host.example.com", LDNS_RR_TYPE_A, "NXDOMAIN");
     expect(&world, "h3.host.example.com", LDNS_RR_TYPE_A, "10.0.0.3");
     stop(&world);
-    /* Reverse zones are their zone's. */
+    /* A reverse zone follows the settings of the zone that owns it. */
     zones[0].settings.reverse_count = 0;
     zones[1].settings.reverse = &public;
     zones[1].settings.reverse_count = 1;

@@ -1,4 +1,4 @@
-/* Committed zone files: every name is found in its block, and invalid blocks are refused. */
+/* Tests committed zone files: every name is found in its block, and invalid blocks are rejected. */
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"
@@ -75,7 +75,7 @@ TEST(test_names_are_found)
     assert_true(blocks.count > 2);
     assert_string_not_equal(blocks.generation, others.generation);
     put_blocks(&records, &others);
-    put_blocks(&records, &blocks); /* the others are there still, and do not count */
+    put_blocks(&records, &blocks); /* the other generation's blocks remain, but are ignored */
     for (size_t i = 0; i < blocks.count; i++) {
         assert_true(blocks.items[i].value.size <= HM_DNS_BLOCK_BYTES_MAX);
     }
@@ -98,7 +98,7 @@ TEST(test_names_are_found)
     hm_dns_blocks_fini(&others);
 }
 
-/* Each byte of a block is set to each of some values: whatever is found lies within the block. */
+/* Sets each byte of a block to several values. Every lookup result must lie within the block. */
 TEST(test_any_bytes)
 {
     static const uint8_t values[] = {0, 1, 0x7f, 0x80, 0xff};

@@ -1,4 +1,4 @@
-/* Zone files: their syntax, errors with positions, and the records that a zone takes from them. */
+/* Tests zone files: syntax, error positions, and which records are loaded into the zone. */
 #include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"
@@ -11,7 +11,7 @@
 #include <sys/inotify.h>
 #include <unistd.h>
 
-/* Two files, and what was read of them. */
+/* Two in-memory files, and the result of reading them. */
 struct files {
     const char *zone;  /* dir/zone */
     const char *other; /* dir/sub/other */
@@ -47,7 +47,7 @@ static void show(void *context, const struct hm_dns_file_record *record,
     hm_buf_append_text(out, "\n");
 }
 
-/* Reads the files; asserts the records and the findings. */
+/* Reads the files, and checks the records and the errors. */
 static void expect_of(struct files files, const char *records, const char *findings,
                       unsigned opened)
 {
@@ -74,7 +74,7 @@ static void expect_of(struct files files, const char *records, const char *findi
     hm_arena_fini(&arena);
 }
 
-/* The same with `file` and, beside it, `sub/other`. */
+/* Like expect_of, with `file` as the zone file and `other` as sub/other. */
 static void expect(const char *file, const char *other, const char *records, const char *findings)
 {
     expect_of((struct files){.zone = file, .other = other}, records, findings, 0);
@@ -109,8 +109,8 @@ TEST(test_records)
            "15 odd.sub.corp.internal 5400 TYPE65280 \\# 2 0a0b\n"
            "16 a\\.b\\032c.sub.corp.internal 5400 A 10.0.0.3\n",
            "");
-    /* Without $TTL: that of the SOA for answers that there is nothing, or the last that was
-     * written, as in BIND. */
+    /* Without $TTL, the default is the SOA's negative caching TTL or the last explicit TTL, as
+     * in BIND. */
     expect("@ 9 SOA a b 1 2 3 4 5\na A 10.0.0.1\nb 7 A 10.0.0.2\nc A 10.0.0.3\n", NULL,
            "1 corp.internal 9 SOA a.corp.internal. b.corp.internal. 1 2 3 4 5\n"
            "2 a.corp.internal 9 A 10.0.0.1\n"
@@ -123,12 +123,12 @@ TEST(test_records)
            "3 b.corp.internal 7 A 10.0.0.2\n"
            "4 c.corp.internal 5 A 10.0.0.3\n",
            "");
-    /* Else these would begin a directive and a string. */
+    /* Unescaped, these would start a directive and a string. */
     expect("$TTL 60\na NS \\$x\na NS \\\"x\n", NULL,
            "2 a.corp.internal 60 NS \\$x.corp.internal.\n"
            "3 a.corp.internal 60 NS \\\"x.corp.internal.\n",
            "");
-    /* As text this would not be read again. */
+    /* These records use the generic form, because their text form could not be parsed back. */
     expect("$TTL 60\na NXT \\# 3 016200\na DNSKEY \\# 4 01010303\na HTTPS 1 .\n", NULL,
            "2 a.corp.internal 60 TYPE30 \\# 3 016200\n"
            "3 a.corp.internal 60 DNSKEY \\# 4 01010303\n"
@@ -159,7 +159,7 @@ TEST(test_include)
         "dir/sub/other:1:1: $INCLUDE: nested more than 8 levels deep: check for an include loop\n");
 }
 
-/* Who may edit a zone file alone is not to keep a node busy. */
+/* A user who can only edit a zone file must not be able to keep the node busy. */
 TEST(test_reading_ends)
 {
     struct hm_buf text = {0};
@@ -182,7 +182,7 @@ TEST(test_reading_ends)
               "loop\n",
               1000);
     expect_of((struct files){.zone = (const char *)text.data}, "", NULL, 1 + HM_CONF_ERRORS_MAX);
-    /* Long data that ldns parses count as many records, also before $GENERATE. */
+    /* Long data that ldns parses counts as many records toward the limit, even before $GENERATE. */
     static const char *const next[] = {"a A 10.0.0.1\n", "$GENERATE 1-9 a A 10.0.0.1\n"};
     for (size_t i = 0; i < 2; i++) {
         hm_buf_clear(&text);
@@ -198,7 +198,8 @@ TEST(test_reading_ends)
     hm_buf_fini(&text);
 }
 
-/* Who may edit one zone file is not to publish what only others may read. */
+/* A user who can edit one zone file must not be able to publish files that only other users can
+ * read. */
 TEST(test_include_of_private_files)
 {
     static const struct {
@@ -230,7 +231,7 @@ TEST(test_include_of_private_files)
     }
 }
 
-/* Opening a pipe would wake its writer, whose data were lost then. */
+/* Opening a named pipe would wake its writer, whose data would then be lost. */
 TEST(test_no_pipe_is_opened)
 {
     char path[] = "/tmp/hm-zone-XXXXXX";
@@ -248,7 +249,8 @@ TEST(test_no_pipe_is_opened)
     remove(path);
 }
 
-/* Who owns the directory of a zone file may put a link to a file of others in its place. */
+/* The owner of a zone file's directory could replace the file with a link to another user's
+ * file. */
 TEST(test_links_to_private_files)
 {
     enum { USER = 65534 };
@@ -316,14 +318,14 @@ TEST(test_findings)
            "dir/zone:14:3: '(' is not closed at the end of the file\n");
 }
 
-/* Data without their length are not taken for empty data. */
+/* Generic data without a length is not mistaken for empty data. */
 TEST(test_data_without_a_length)
 {
     expect("$TTL 60\na TYPE65280 \\# 0a0b\nb TYPE65280 \\# x\nc TYPE65280 \\# 0\n", NULL,
            "4 c.corp.internal 60 TYPE65280 \\# 0 \n", NULL);
 }
 
-/* A zone file may name one with a secret, by $INCLUDE. */
+/* A zone file could $INCLUDE a file that contains a secret. */
 TEST(test_findings_quote_no_secret)
 {
     static const char *const secrets[] = {
@@ -363,7 +365,7 @@ TEST(test_findings_quote_no_secret)
     }
 }
 
-/* These are what named-compilezone 9.18 makes of the same lines. */
+/* The expected records are the output of named-compilezone 9.18 for the same lines. */
 TEST(test_generate)
 {
     expect("$TTL 60\n"
@@ -412,7 +414,7 @@ TEST(test_generate)
            "dir/zone:7:1: the zone files exceed the limit of 1,000,000 records\n");
 }
 
-/* As named-checkzone and nsd-checkzone take them. */
+/* CAA records, as named-checkzone and nsd-checkzone accept them. */
 TEST(test_certificate_authorities)
 {
     expect("$TTL 60\n"
@@ -430,7 +432,7 @@ TEST(test_certificate_authorities)
            "");
 }
 
-/* What a zone here takes of a file. */
+/* Tests which records of a file are loaded into the zone. */
 TEST(test_content)
 {
     static const char zone[] = "\xef\xbb\xbf$TTL 4w\n"
@@ -485,7 +487,7 @@ TEST(test_content)
     assert_int_equal(own.sets[0].ttl, HM_DNS_STATIC_TTL_MAX);
     assert_true(hm_bytes_equal(content.names[1].name, hm_bytes_of_text("\\@")));
     assert_true(hm_dns_static_read(content.names[2].records, &arena, &own));
-    assert_int_equal(own.sets[0].count, 2); /* one was there twice */
+    assert_int_equal(own.sets[0].count, 2); /* one duplicate was dropped */
     assert_int_equal(own.sets[0].ttl, 30);
     hm_buf_fini(&found);
     hm_conf_errors_fini(&errors);

@@ -1,4 +1,4 @@
-/* The servers of a zone, as dns nodes record them, and deleting a zone without servers. */
+/* Tests how dns nodes record which servers serve a zone, and the deletion of unserved zones. */
 #include "core/base/random.h"
 #include "dns_processor/role/machine_addresses.h"
 #include "dns_processor/role/zones/zone_servers.h"
@@ -16,12 +16,12 @@ TEST(test_a_node_that_names_a_zone_is_recorded)
     start(&running, free_port(), "zones: [{name: corp.internal}]\n");
     put_zone(&running, "corp.internal", 9, NULL);
     put_consumer(&running, 2, "d2", "dns", false);
-    put_consumer(&running, 3, "d3", "dns", true); /* it failed: that is no reason to forget it */
+    put_consumer(&running, 3, "d3", "dns", true); /* a failed server stays recorded */
     put_consumer(&running, 4, "n1", "nginx", false);
     put_namer(&running, "corp.internal d2");
     put_namer(&running, "corp.internal d3");
     put_namer(&running, "corp.internal d4");
-    put_namer(&running, "corp.internal n1"); /* a dns node before */
+    put_namer(&running, "corp.internal n1"); /* formerly a dns node */
     put_namer(&running, "lab.internal d1");
     put_namer(&running, "nothing");
     complete(&running);
@@ -34,7 +34,7 @@ TEST(test_a_node_that_names_a_zone_is_recorded)
     assert_null(find(&running, HM_DNS_SCOPE_NAMED, "lab.internal d1"));
     assert_null(find(&running, HM_DNS_SCOPE_NAMED, "nothing"));
     assert_int_equal(running.ctx.writes, 1);
-    /* It is written again if somebody takes it out, but not without a pause. */
+    /* If the record is deleted, the node rewrites it after a delay. */
     struct hm_name scope = hm_name_of(HM_DNS_SCOPE_NAMED);
     hm_records_delete(&running.ctx.view.records, &scope, hm_bytes_of_text("corp.internal d1"), 99);
     put_namer(&running, "corp.internal d5");
@@ -43,7 +43,7 @@ TEST(test_a_node_that_names_a_zone_is_recorded)
     running.ctx.now = 2000;
     hm_module.tick(&running.ctx, 2000);
     assert_int_equal(running.ctx.writes, 2);
-    /* d5 comes meanwhile: nothing of what was to be written holds any more. */
+    /* d5 joins meanwhile, which invalidates the pending write. */
     put_consumer(&running, 5, "d5", "dns", false);
     assert_int_equal(decide(&running), HM_CONFLICT);
     running.ctx.now = 3000;
@@ -55,8 +55,8 @@ TEST(test_a_node_that_names_a_zone_is_recorded)
     stop(&running);
 }
 
-/* Another node takes 20,000 zones out of its file. A look at all zones after each change, as there
- * was, takes a minute. */
+/* Another node removes 20,000 zones from its file. Scanning all zones after each change would
+ * take a minute. */
 TEST(test_zones_of_others_cost_nothing)
 {
     struct running running = {0};
@@ -79,8 +79,8 @@ TEST(test_zones_of_others_cost_nothing)
     stop(&running);
 }
 
-/* Another dns node records thousands of zones, many with each event. This node looks at all records
- * to find out whether it has to write, and must not do so for each of them. */
+/* Another dns node records thousands of zones, many per event. This node scans all records to
+ * decide whether it must write, and must not repeat the scan for each zone. */
 TEST(test_many_servers_are_looked_at_together)
 {
     struct running running = {0};
@@ -96,7 +96,7 @@ TEST(test_many_servers_are_looked_at_together)
         put_namer(&running, key);
     }
     uint64_t writes = running.ctx.writes;
-    put_namer(&running, "corp.internal d3"); /* no member */
+    put_namer(&running, "corp.internal d3"); /* not a member */
     assert_int_equal(running.ctx.writes, writes);
     assert_in_range(running.ctx.wake, running.ctx.now + 1, running.ctx.now + 20);
     hm_module.tick(&running.ctx, running.ctx.now = running.ctx.wake);
@@ -105,8 +105,8 @@ TEST(test_many_servers_are_looked_at_together)
     stop(&running);
 }
 
-/* With very many zones changes of their settings are gathered. What others write of their servers
- * all the time does not delay them. */
+/* With very many zones, settings changes are batched. A constant stream of server records from
+ * other nodes must not delay them. */
 TEST(test_servers_delay_no_settings)
 {
     struct running running = {0};
@@ -122,7 +122,7 @@ TEST(test_servers_delay_no_settings)
     complete(&running);
     commit(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 5 IN A 10.0.0.5");
-    for (unsigned i = 0; i < 2; i++) { /* what the start has changed is told, and a pause follows */
+    for (unsigned i = 0; i < 2; i++) { /* flush startup changes and the pause after them */
         running.ctx.now += 1000;
         hm_module.tick(&running.ctx, running.ctx.now);
     }
@@ -138,7 +138,8 @@ TEST(test_servers_delay_no_settings)
     stop(&running);
 }
 
-/* Asks, and asserts what the answer says; NULL: there is none yet. */
+/* Requests the deletion of a zone, and checks the reply. `answer` is NULL if no reply is
+ * expected yet. */
 static void ask_to_forget(struct running *running, const char *zone, bool now, const char *answer)
 {
     struct hm_buf body = {0};
@@ -186,7 +187,8 @@ TEST(test_a_zone_that_no_server_configures_is_removed)
     put_namer(&running, "lab.internal d3");
     ask_to_forget(&running, "lab.internal", true, "not loaded the cluster's zones yet");
     complete(&running);
-    /* Its own zone, before it is recorded that it names it, and after. */
+    /* The node's own zone cannot be deleted, either before or after the node is recorded as its
+     * server. */
     ask_to_forget(&running, "corp.internal", true, "still configured on D1");
     commit(&running);
     ask_to_forget(&running, "corp.internal", true, "still configured on d1");
@@ -204,7 +206,7 @@ TEST(test_a_zone_that_no_server_configures_is_removed)
     assert_int_equal(decide(&running), HM_CONFLICT);
     expect_answer(&running, "changed concurrently");
     assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
-    /* Without a quorum it is not waited for. */
+    /* Without a quorum, the command does not wait for the commit. */
     put_consumer(&running, 2, "d2", "dns", true);
     ask_to_forget(&running, "lab.internal", true, NULL);
     struct hm_reply expired = {.status = HM_NO_QUORUM};
@@ -220,7 +222,7 @@ TEST(test_a_zone_that_no_server_configures_is_removed)
     assert_non_null(find(&running, HM_SCOPE_VHOSTS_ALLOW, "corp.internal a"));
     assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "corp.internal"));
     ask_to_forget(&running, "lab.internal", true, "zone lab.internal does not exist");
-    /* Nobody waits any more for what is decided now. */
+    /* The number of pending commands is limited. */
     for (size_t i = 0; i < 128; i++) {
         put_zone(&running, "lab.internal", 9, NULL);
         ask_to_forget(&running, "lab.internal", true, NULL);
@@ -229,7 +231,7 @@ TEST(test_a_zone_that_no_server_configures_is_removed)
     stop(&running);
 }
 
-/* They come at once, as to a node that starts. */
+/* Adds failed servers in bulk, as a starting node receives them. */
 static void put_failed(struct running *running, int from, int count)
 {
     running->quiet = true;
@@ -255,7 +257,7 @@ static size_t count_scope(const struct running *running, const char *text)
     return count;
 }
 
-/* More nodes than a write has changes, and than a sentence has room for. */
+/* The zone has more servers than fit into one write or into one error message. */
 TEST(test_any_number_of_records_goes_with_a_zone)
 {
     struct running running = {0};
@@ -271,13 +273,13 @@ TEST(test_any_number_of_records_goes_with_a_zone)
         put_record(&running, HM_SCOPE_VHOSTS_ALLOW, key, hm_bytes_of_text("x"));
     }
     complete(&running);
-    commit(&running); /* that d1 names its own */
+    commit(&running); /* d1's own server record */
     ask_to_forget(&running, "lab.internal", false,
                   " and 592 others had the zone configured and failed");
     size_t before = running.ctx.writes;
     ask_to_forget(&running, "lab.internal", true, NULL);
     commit(&running);
-    /* What is in the way is seen between the writes, and the zone is whole then. */
+    /* A conflict is detected between two writes, and the zone is still intact at that point. */
     put_consumer(&running, 2, "a-name-that-is-not-as-short-as-it-could-be-0599", "dns", false);
     assert_int_equal(decide(&running), HM_OK);
     expect_answer(&running, "still configured on a-name-that-is-not-as-short-as-it-could-be-0599");
@@ -300,8 +302,7 @@ TEST(test_any_number_of_records_goes_with_a_zone)
     stop(&running);
 }
 
-/* The view follows after the answer: until then nothing is written, as it would be the same again.
- */
+/* The view is updated after the reply. Until then, the node must not repeat the same write. */
 TEST(test_a_view_that_lags_repeats_nothing)
 {
     struct running running = {0};
@@ -331,7 +332,7 @@ TEST(test_a_view_that_lags_repeats_nothing)
     stop(&running);
 }
 
-/* Anybody may write a record with a key as long as a whole reason. */
+/* Any node can write a record whose key is as long as a whole error message. */
 TEST(test_a_zone_with_an_endless_name)
 {
     struct running running = {0};
@@ -375,8 +376,8 @@ TEST(test_zones_come_in_pages)
     stop(&running);
 }
 
-/* What release 0.1 writes and reads, byte for byte; and whatever anybody sends is read or refused.
- */
+/* The encoding matches release 0.1 byte for byte, and arbitrary input is either parsed or
+ * rejected. */
 TEST(test_messages_are_those_of_release_1)
 {
     static const uint8_t golden[] = "\x01\x06"
@@ -463,7 +464,8 @@ TEST(test_where_others_reach_it)
                    true, "192.0.2.9", "192.0.2.1 192.0.2.2 2001:db8::53 ");
     expect_reached(LIST("192.0.2.1:5353", "127.0.0.1"), true, "192.0.2.9", "192.0.2.1 ");
     expect_reached(LIST("127.0.0.2:5353"), true, "127.0.0.1", "127.0.0.2 ");
-    expect_reached(LIST("192.0.2.1"), false, "192.0.2.9", ""); /* the machine's: it is gone */
+    /* The machine no longer has this address. */
+    expect_reached(LIST("192.0.2.1"), false, "192.0.2.9", "");
     expect_reached(LIST("192.0.2.9"), false, "192.0.2.9", "192.0.2.9 ");
     assert_true(hm_dns_machine_has(&(struct hm_addr){.family = 4, .ip = {127, 0, 0, 1}}));
     assert_false(hm_dns_machine_has(&(struct hm_addr){.family = 4, .ip = {192, 0, 2, 1}}));

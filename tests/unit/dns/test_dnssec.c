@@ -1,4 +1,4 @@
-/* DNSSEC, verified with ldns: keys, signatures, and the chain of NSEC records. */
+/* Tests DNSSEC keys, signatures and the NSEC chain, using ldns as the validator. */
 #include "dns_processor/answers/signed_images.h"
 #include "dns_processor/dnssec/rollover_stages.h"
 #include "dns_processor/wire/packet.h"
@@ -20,7 +20,7 @@ static const char zone_text[] =
         "web.corp.internal. 5 IN A 10.0.0.7\n"
         "web.corp.internal. 5 IN A 10.0.0.8\n"
         "web.corp.internal. 60 IN TXT \"a\" \"b\"\n"
-        "h1.host.corp.internal. 60 IN A 10.0.0.7\n" /* host. has nothing itself */
+        "h1.host.corp.internal. 60 IN A 10.0.0.7\n" /* host. is an empty non-terminal */
         "_web._tcp.corp.internal. 5 IN SRV 10 100 80 h1.host.corp.internal.\n"
         "*.dev.corp.internal. 60 IN CNAME web.corp.internal.\n"
         "old.corp.internal. 60 IN DNAME new.corp.internal.\n"
@@ -37,7 +37,7 @@ static char *text_of(const ldns_rr *rr)
     return ldns_rr2str(rr);
 }
 
-/* ---- another implementation's opinion ---- */
+/* ---- verification with ldns ---- */
 
 static ldns_rr_list *records_of(const ldns_rr_list *all, const ldns_rdf *owner, ldns_rr_type type,
                                 ldns_rr_type covered)
@@ -53,7 +53,7 @@ static ldns_rr_list *records_of(const ldns_rr_list *all, const ldns_rdf *owner, 
     return found;
 }
 
-/* The signatures of a set hold `count` times, with keys of the zone. */
+/* Checks that an RRset has `count` valid signatures by the zone's keys. */
 static void expect_signed(const ldns_rr_list *all, const ldns_rr *of, size_t count, time_t time)
 {
     ldns_rr_type type = ldns_rr_get_type(of);
@@ -77,8 +77,8 @@ static void expect_signed(const ldns_rr_list *all, const ldns_rr *of, size_t cou
     ldns_rr_list_free(set);
 }
 
-/* The NSEC records are those that ldns makes for the same names; all that is the zone's own is
- * signed. */
+/* Checks that the NSEC records match those that ldns generates, and that all authoritative data
+ * is signed. */
 static void expect_good_zone(const struct hm_dns_image *signed_zone, time_t time, size_t keys)
 {
     ldns_rr_list *all = dnssec_zone_records(signed_zone);
@@ -202,7 +202,8 @@ TEST(test_zone_is_valid)
     struct hm_dns_image *plain = dnssec_zone_read(zone_text);
     struct hm_dns_image *image = hm_dnssec_sign_zone(&signer, plain, NULL, NULL);
     expect_good_zone(image, DNSSEC_ZONE_TIME, 1);
-    /* A clock that is a day behind, and a zone that nobody signed for two weeks. */
+    /* Signatures remain valid for a clock that is a day slow, and after two weeks without
+     * re-signing. */
     expect_good_zone(image, DNSSEC_ZONE_TIME - HM_DNSSEC_DAY_S, 1);
     expect_good_zone(image, DNSSEC_ZONE_TIME + 14 * HM_DNSSEC_DAY_S, 1);
     hm_dns_image_release(image);
@@ -243,7 +244,7 @@ TEST(test_p256_signs_as_agreed)
     assert_memory_equal(signature, expected, sizeof expected);
 }
 
-/* Many signatures: some have numbers with zeros in front. */
+/* Creates many signatures, so that some contain numbers with leading zeros. */
 TEST(test_p256_zone_is_valid)
 {
     uint8_t secret[HM_DNSSEC_SECRET_BYTES_MAX];
@@ -266,7 +267,7 @@ static void expect_same(const struct hm_dns_image *a, const struct hm_dns_image 
     const struct hm_dns_image_name *after;
     hm_dns_image_walk_begin(&walk, a, b);
     while (hm_dns_image_walk_next(&walk, &before, &after)) {
-        /* Other copies of the same bytes are no difference. */
+        /* Compare the content, because equal bytes may be stored at different addresses. */
         assert_non_null(before);
         assert_non_null(after);
         assert_int_equal(before->set_count, after->set_count);
@@ -281,7 +282,7 @@ static void expect_same(const struct hm_dns_image *a, const struct hm_dns_image 
     }
 }
 
-/* Any changes, one after the other, lead to what signing the whole at once gives. */
+/* Signing random changes incrementally gives the same result as signing the whole zone. */
 TEST(test_changes_are_as_the_whole)
 {
     static const char *const lines[] = {
@@ -310,7 +311,7 @@ TEST(test_changes_are_as_the_whole)
             hm_buf_append_text(&text, random >> (20 + i) & 1 ? lines[i] : "");
         }
         hm_put_u8(&text, 0);
-        /* Another image of the same bytes: only what differs is looked at. */
+        /* Parses a separate image of the zone. The signer processes only the differences. */
         struct hm_dns_image *plain_now = dnssec_zone_read((const char *)text.data);
         hm_buf_fini(&text);
         signer.time += step % 50 == 49 ? HM_DNSSEC_DAY_S : 0;
@@ -331,7 +332,7 @@ TEST(test_changes_are_as_the_whole)
     hm_dns_image_release(plain);
 }
 
-/* Each set is signed anew once in a week, and not all at once. */
+/* Each RRset is re-signed once a week, and the renewals are spread over time. */
 TEST(test_signatures_are_renewed)
 {
     struct hm_dns_name name;
@@ -354,8 +355,8 @@ TEST(test_signatures_are_renewed)
 
 /* ---- what is served ---- */
 
-/* The addresses of w.corp.internal that have signatures, by their last byte; `count` of them. The
- * first two are preferred. */
+/* Checks that `count` signed addresses are served for w.corp.internal, and returns them as a set
+ * of their last bytes. The first two addresses are preferred. */
 static uint64_t served_addresses(struct dns_fixture *fixture, struct hm_dnssec_served *served,
                                  unsigned from, unsigned to, size_t count)
 {
@@ -378,8 +379,8 @@ static uint64_t served_addresses(struct dns_fixture *fixture, struct hm_dnssec_s
     return bits;
 }
 
-/* A signature covers a whole set, so that is cut: always alike, and one more changes one at most.
- */
+/* A signature covers a whole RRset, so the served subset is fixed. The choice is deterministic,
+ * and a new address replaces at most one other. */
 TEST(test_most_answers)
 {
     struct dns_fixture fixture = {0};
@@ -402,14 +403,14 @@ TEST(test_most_answers)
 
 /* ---- compact denial ---- */
 
-/* The answer to a question for an address, with signatures. */
+/* Returns the response to an A query that requests signatures. */
 static ldns_pkt *ask_signed(struct dns_fixture *fixture, const char *name, bool tcp)
 {
     size_t size;
     ldns_pkt *answer;
     uint8_t *question =
         dns_question(&(struct dns_ask){name, LDNS_RR_TYPE_A, .payload = 1232}, &size);
-    question[size - 4] = 0x80; /* the bit DO */
+    question[size - 4] = 0x80; /* the DO bit */
     size = hm_dns_answer(&fixture->answerer, (struct hm_bytes){question, size}, tcp, fixture->out)
                .size;
     LDNS_FREE(question);
@@ -417,7 +418,7 @@ static ldns_pkt *ask_signed(struct dns_fixture *fixture, const char *name, bool 
     return answer;
 }
 
-/* The name has an NSEC record of its own with these types, and that is signed. */
+/* Checks that the response has a signed NSEC record for `name` that lists `types`. */
 static void expect_denied(struct dns_fixture *fixture, const char *name, const char *types)
 {
     char expected[200];
@@ -448,7 +449,7 @@ static void expect_nonexistent(struct dns_fixture *fixture, const char *name)
     expect_denied(fixture, name, types);
 }
 
-/* A name that is not there, one that has only names below it, and one with another type. */
+/* Tests a nonexistent name, an empty non-terminal, and a name that has only other types. */
 TEST(test_compact_denial)
 {
     struct dns_fixture fixture = {0};
@@ -467,11 +468,12 @@ TEST(test_compact_denial)
     expect_denied(&fixture, "b.corp.internal", "RRSIG NSEC");
     expect_denied(&fixture, "a.b.corp.internal", "TXT RRSIG NSEC");
 
-    /* Whoever asks for too many is sent to TCP; there, too, it ends. */
+    /* A client that exceeds the online signing limit is redirected to TCP, which also has a
+     * limit. */
     struct hm_dnssec_allowance *allowance = &fixture.answerer.allowance;
     for (int tcp = 0; tcp < 2; tcp++) {
         ldns_pkt *answer = NULL;
-        do { /* again if a second ends meanwhile */
+        do { /* retry if the second changed meanwhile */
             ldns_pkt_free(answer);
             *allowance =
                 (struct hm_dnssec_allowance){hm_dns_time_ms() / 1000, HM_DNSSEC_ONLINE_MAX};
@@ -492,11 +494,11 @@ TEST(test_compact_denial)
 /* ---- rollover ---- */
 
 #define HOURS      (40 * 24)
-#define DS_HOURS   (2 * 24) /* the longest that a cache keeps each */
+#define DS_HOURS   (2 * 24) /* maximum cache lifetimes, in hours */
 #define KEY_HOURS  (HM_DNSSEC_KEY_TTL_S / 3600)
 #define DATA_HOURS (7 * 24)
 
-/* What was published in an hour. */
+/* The keys that were published during one hour. */
 struct published {
     struct hm_dnssec_state state;
     const uint8_t *parent; /* the key whose DS record the parent zone had */
@@ -512,8 +514,8 @@ static bool has_key(const struct hm_dnssec_state *state, const uint8_t *key)
     return false;
 }
 
-/* Whatever of the zone a resolver has kept, and for how long: the keys lead from the parent zone to
- * the data. */
+/* Checks that the chain of trust from the parent zone to the data holds for every combination of
+ * cache ages. */
 static void expect_trust(const struct published *hours, size_t now)
 {
     for (size_t key_age = 0; key_age <= hm_min(now, KEY_HOURS); key_age++) {
@@ -546,7 +548,8 @@ static void roll(enum hm_dnssec_algorithm algorithm)
             assert_true(hm_dnssec_begin(&keys, new, now));
             assert_false(hm_dnssec_begin(&keys, new, now));
         }
-        /* People take five days to tell the parent zone, and another one to say so. */
+        /* The operator updates the parent zone after five days, and confirms the update a day
+         * later. */
         parent = hour == 15 * 24 ? new : parent;
         if (hour == 16 * 24) {
             assert_true(hm_dnssec_confirm(&keys, now));
@@ -592,8 +595,7 @@ TEST(test_a_wrong_clock_is_corrected)
     assert_int_equal(hm_dnssec_period(keys.time, now + 15 * HM_DNSSEC_DAY_S), HM_DNSSEC_LATE);
 }
 
-/* Addresses below a delegation have no NSEC record; that of the delegation covers what follows
- * them. */
+/* Glue addresses have no NSEC record. The delegation's NSEC record covers the names after them. */
 TEST(test_denial_after_glue)
 {
     uint8_t out[HM_DNS_UDP_MAX];
@@ -608,7 +610,7 @@ TEST(test_denial_after_glue)
     uint8_t *wire =
         dns_question(&(struct dns_ask){"lb.corp.internal", LDNS_RR_TYPE_A, .payload = 4096}, &size);
     struct hm_bytes packet = {wire, size};
-    wire[size - 4] = 0x80; /* the bit DO */
+    wire[size - 4] = 0x80; /* the DO bit */
     assert_true(hm_dns_query_read(packet, &query));
     hm_dns_reply_begin(&reply, out, sizeof out, packet, &query);
     assert_int_equal(hm_dnssec_answer(&reply, &query, zone, 0, &hashes, NULL), HM_DNS_NXDOMAIN);
@@ -617,7 +619,7 @@ TEST(test_denial_after_glue)
     assert_string_equal(dns_rr_text(ldns_pkt_authority(answer), 2),
                         "lab.corp.internal. 30 IN NSEC ns1.corp.internal. NS RRSIG NSEC ");
     ldns_pkt_free(answer);
-    /* The proof does not fit; the code needs none. */
+    /* The denial proof does not fit, but the rcode is still set. */
     hm_dns_reply_begin(&reply, out, HM_DNS_UDP_MIN, packet, &query);
     assert_int_equal(hm_dnssec_answer(&reply, &query, zone, 0, &hashes, NULL), HM_DNS_NXDOMAIN);
     assert_true(reply.truncated);

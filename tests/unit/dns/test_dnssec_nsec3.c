@@ -1,5 +1,5 @@
-/* Denials by NSEC3 records: the zone and the answers of RFC 5155, appendices A and B. The
- * signatures are left out; tests/system/dns/test_secondary.py has validators. */
+/* Tests NSEC3 denial of existence with the zone and responses of RFC 5155, appendices A and B.
+ * Signatures are omitted here; tests/system/dns/test_secondary.py runs real validators. */
 #include "dns_processor/dnssec/nsec3.h"
 #include "dns_processor/dnssec/signed_answer.h"
 #include "tests/unit/dns/dns_fixture.h"
@@ -73,8 +73,8 @@ static const struct question questions[] = {
     {"a.z.w.example", LDNS_RR_TYPE_MX, LDNS_RCODE_NOERROR, "q04j"},
     {"a.z.w.example", LDNS_RR_TYPE_AAAA, LDNS_RCODE_NOERROR, "k8ud q04j r53b"},
     {"example", LDNS_RR_TYPE_DS, LDNS_RCODE_NOERROR, "0p9m"},
-    /* Not in the RFC: what has signatures needs no proof; delegations without DS records;
-       section 7.2.8. */
+    /* Cases beyond the RFC's examples: signed data needs no proof, delegations without DS
+     * records, and section 7.2.8. */
     {"ns1.example", LDNS_RR_TYPE_A, LDNS_RCODE_NOERROR, ""},
     {"a.example", LDNS_RR_TYPE_A, LDNS_RCODE_NOERROR, ""},
     {"c.example", LDNS_RR_TYPE_DS, LDNS_RCODE_NOERROR, "0p9m 35mt"},
@@ -82,7 +82,7 @@ static const struct question questions[] = {
      "0p9m gjeq"},
 };
 
-/* Kept from one question to the next, as a thread does. */
+/* Cached across queries, as in a server thread. */
 static struct hm_nsec3_hashes hashes;
 
 static ldns_pkt *ask(const struct hm_dns_image *zone, const struct question *question,
@@ -111,7 +111,7 @@ static int compare_owners(const void *a, const void *b)
     return memcmp(a, b, 4);
 }
 
-/* The first letters of the owners, in order. */
+/* Checks the first letters of the NSEC3 owners in the response, in sorted order. */
 static void expect_proofs(const ldns_pkt *answer, const char *expected)
 {
     char found[8][5];
@@ -148,7 +148,7 @@ TEST(test_answers_of_the_rfc)
     hm_dns_image_release(zone);
 }
 
-/* Resolvers that see a record with so many rounds take the zone for one that is not signed. */
+/* Resolvers treat a zone with this many NSEC3 iterations as unsigned. */
 TEST(test_too_many_rounds)
 {
     static const char rounds[] = " 12 aabbccdd";
@@ -171,12 +171,12 @@ TEST(test_too_many_rounds)
     hm_dns_image_release(zone);
 }
 
-/* While a zone gets other parameters it has the records of both. */
+/* While a zone changes its NSEC3 parameters, it has both chains. */
 TEST(test_two_chains)
 {
     struct hm_buf text = {0};
     hm_buf_append_text(&text, zone_text);
-    for (unsigned i = 0; i < 32; i++) { /* one in each part of the circle */
+    for (unsigned i = 0; i < 32; i++) { /* one in each part of the hash ring */
         char first = "0123456789abcdefghijklmnopqrstuv"[i];
         hm_buf_printf(&text,
                       "%c%031d.example. 3600 IN NSEC3 1 0 0 - %031d%c A\n"

@@ -1,5 +1,5 @@
-/* Frame Streams: frames of several threads to one receiver; tests/system/dns/test_dnstap.py uses
- * real receivers. */
+/* Tests Frame Streams output from several threads to one receiver.
+ * tests/system/dns/test_dnstap.py uses real receivers. */
 #include "core/base/memory.h"
 #include "dns_processor/wire/frame_stream.h"
 #include "dns_processor/wire/packet.h"
@@ -13,10 +13,10 @@
 #include <unistd.h>
 
 #define WRITERS  3u
-#define FRAMES   60000u /* of each: more than a ring holds */
+#define FRAMES   60000u /* per writer: more than a ring buffer holds */
 #define BODY_MAX 64u
 #define CONTENT  "test"
-#define CONTROL  24u /* bytes of a control frame that names it */
+#define CONTROL  24u /* size of a control frame with CONTENT as its type */
 
 struct writer {
     struct hm_frame_stream *stream;
@@ -24,7 +24,8 @@ struct writer {
     pthread_t thread;
 };
 
-/* The writer's number, that of the frame, and bytes that follow from both. */
+/* Writer thread. Each frame has the writer's number, the frame's number, and bytes derived from
+ * both. */
 static void *write_frames(void *argument)
 {
     const struct writer *writer = argument;
@@ -45,7 +46,7 @@ static void receive(int fd, void *out, size_t size)
     assert_int_equal(recv(fd, out, size, MSG_WAITALL), size);
 }
 
-/* Reads so many frames, each whole and in the order of its writer. */
+/* Reads `count` frames, and checks that each is complete and in its writer's order. */
 static void receive_frames(int fd, uint64_t count)
 {
     uint32_t next[WRITERS] = {0};
@@ -67,7 +68,7 @@ static void receive_frames(int fd, uint64_t count)
     }
 }
 
-/* While the receiver reads nothing, frames are lost and counted; all others come. */
+/* While the receiver is not reading, frames are dropped and counted. All other frames arrive. */
 TEST(test_frames_are_whole)
 {
     static const uint8_t accept_all[] = {0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 1};

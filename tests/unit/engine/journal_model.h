@@ -1,4 +1,4 @@
-/* The expected content of a journal's logs, as a simple model. */
+/* A reference model of the expected content of a journal's logs. */
 #pragma once
 
 #include "tests/unit/journal_disk.h"

@@ -37,9 +37,9 @@ struct node {
     hm_ms up_at;
     bool disk_broken;
     hm_ms repaired_at;
-    uint32_t sync_min; /* a disk that does one sync after the other; 0 and 0: see disk_delay */
+    uint32_t sync_min; /* sync duration of a serial disk; both 0: use disk_delay */
     uint32_t sync_max;
-    hm_ms sync_begins; /* the latest that something waits for */
+    hm_ms sync_begins; /* start of the latest pending sync */
     hm_ms sync_takes;
     struct disk disk;
     struct write *writes;
@@ -51,10 +51,10 @@ struct node {
     bool leads;
     uint64_t commit_at_election;
     uint64_t first_of_term;
-    uint64_t change_index; /* of the last voters change that this leader took */
-    uint64_t pre_term;     /* pre-votes for this term came from these */
+    uint64_t change_index; /* index of the last voter change that this leader accepted */
+    uint64_t pre_term;     /* the term of the pre-votes in `pre_mask` */
     uint32_t pre_mask;
-    hm_ms heard; /* the leader; 0: not */
+    hm_ms heard; /* time of the last message from the leader; 0: none */
     uint64_t heard_term;
 };
 
@@ -68,7 +68,7 @@ struct flight {
 struct read {
     int node;
     uint64_t context;
-    uint64_t floor; /* applied by somebody when the read began */
+    uint64_t floor; /* highest index applied anywhere when the read began */
 };
 
 struct cluster {
@@ -90,12 +90,12 @@ struct cluster {
     uint64_t chain[INDEX_MAX];
     bool known[INDEX_MAX];
     uint64_t applied;
-    int leaders[INDEX_MAX]; /* of each term, plus 1 */
+    int leaders[INDEX_MAX]; /* 1 + the leader of each term */
     struct read reads[64];
     size_t reads_count;
     uint64_t context;
     struct cluster_totals *totals;
-    bool guarded; /* the request being answered must not get a yes: a leader lives */
+    bool guarded; /* the current request must be denied, because a leader is active */
 };
 
 static char violation[200];
@@ -267,7 +267,7 @@ static void watch(struct cluster *c, struct node *node)
     node->leads = leads;
 }
 
-/* The bytes of a state behind its chain tell where they belong, in whatever chunk they came. */
+/* Returns the filler byte at offset `at` of a state, so that misplaced chunks are detected. */
 static uint8_t byte_at(size_t at)
 {
     return (uint8_t)(at + (at >> 16));
@@ -349,7 +349,7 @@ static void send(struct cluster *c, struct node *node, const struct hm_effect *e
     }
 }
 
-/* Now and then a state of several chunks. */
+/* Calls `use` with the node's state, which sometimes spans several chunks. */
 static void with_state(struct cluster *c, struct node *node,
                        enum hm_status (*use)(struct hm_raft *raft, struct hm_buf *snapshot))
 {
@@ -367,7 +367,7 @@ static void with_state(struct cluster *c, struct node *node,
           "snapshot: %s", hm_status_name(status));
 }
 
-/* When what is written now is durable. A slow disk does one sync after the other. */
+/* Returns when a write issued now becomes durable. A slow disk runs its syncs serially. */
 static hm_ms durable_at(struct cluster *c, struct node *node)
 {
     if (!node->sync_max) {
@@ -526,7 +526,7 @@ static void start(struct cluster *c, struct node *node)
 
 static void crash(struct cluster *c, struct node *node)
 {
-    size_t reached = (size_t)below(c, node->writes_count + 1); /* written, and nobody told */
+    size_t reached = (size_t)below(c, node->writes_count + 1); /* written, but not acknowledged */
     for (size_t i = 0; i < reached; i++) {
         disk_store(&node->disk, node->writes[i].bytes);
     }
@@ -544,7 +544,7 @@ static void crash(struct cluster *c, struct node *node)
     c->totals->crashes++;
 }
 
-/* ---- what happens to it ---- */
+/* ---- operations and faults ---- */
 
 static void propose(struct cluster *c, struct node *node)
 {
@@ -716,7 +716,7 @@ static const struct node *leader(const struct cluster *c)
     return found;
 }
 
-/* Without faults there is a leader, and everybody in the log ends at the same place. */
+/* Stops all faults. A leader must emerge, and all members must reach the same log position. */
 static void settle(struct cluster *c)
 {
     c->loss = c->duplicates = 0;
@@ -798,8 +798,8 @@ const char *raft_cluster_run(uint64_t seed, struct cluster_totals *totals)
     return violation[0] ? violation : NULL;
 }
 
-/* Runs for `ms`, with a request every 30 ms, or until a leader has committed something in its term;
- * then its place is returned, else -1. */
+/* Runs for `ms` milliseconds with a request every 30 ms. With `until_commit`, returns the
+ * leader's number as soon as it has committed an entry in its term. Otherwise returns -1. */
 static int lead_for(struct cluster *c, hm_ms ms, bool until_commit)
 {
     for (hm_ms end = c->now + ms; c->now < end && !violation[0];) {

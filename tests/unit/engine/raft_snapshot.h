@@ -1,5 +1,5 @@
-/* Makes a snapshot of a Raft engine from the state of its state machine, in the same steps as a
- * participant (core/log/participant.c). */
+/* Takes a snapshot of a Raft engine's state machine, with the same steps as a log participant
+ * (core/log/participant.c). */
 #pragma once
 
 #include "core/engine/raft.h"

@@ -1,5 +1,5 @@
-/* Engines with peers that send any message, in any order and at any time: no message may violate an
- * assertion. */
+/* Tests the engines against peers that send arbitrary messages in any order and at any time. No
+ * message may trigger an assertion. */
 #include "core/engine/failure_decision.h"
 #include "core/engine/gossip_feed.h"
 #include "core/engine/partial_view.h"
@@ -26,7 +26,7 @@ static struct hm_peer peer_of(uint64_t number)
                             .addr = {.family = 4, .ip = {10, 0, 0, (uint8_t)number}, .port = 1}};
 }
 
-/* Mostly small, as those that engines have, and now and then as large as it gets. */
+/* Returns a random number that is usually small, and sometimes near UINT64_MAX. */
 static uint64_t number(void)
 {
     return below(20) ? below(12) : UINT64_MAX - below(3);
@@ -48,7 +48,7 @@ TEST(test_swim)
     struct hm_swim swim;
     struct hm_effect effect;
     hm_ms now = 1;
-    uint32_t nonce = 0; /* of the last ping, so that some answers fit */
+    uint32_t nonce = 0; /* nonce of the last ping, so that some acks match */
     hm_swim_init(&swim, &(struct hm_swim_config){.self = peer_of(0), .incarnation = 1}, 1);
     for (int i = 0; i < ROUNDS; i++) {
         struct hm_peer from = peer_of(below(PEERS));
@@ -144,7 +144,7 @@ TEST(test_feed)
     }
 }
 
-/* A node that borrows its records takes the place of the feed from another member. */
+/* A node with unverified records takes its feed position from another member. */
 TEST(test_a_feed_does_not_begin_at_the_end_of_the_numbers)
 {
     struct hm_feed feed;

@@ -1,6 +1,6 @@
-/* The leader's decision about failed members, from the reports of their observers. Node 0 leads, 1
- * to 3 are control nodes; each other node is observed by the eight nodes with the next lower
- * numbers. */
+/* Tests how the leader decides from observers' reports that a member has failed. Node 0 is the
+ * leader, and nodes 1 to 3 are control nodes. Every other node is observed by the eight nodes
+ * with the next lower numbers. */
 #include "core/engine/failure_decision.h"
 #include "tests/unit/test.h"
 
@@ -12,8 +12,8 @@
 struct world {
     struct hm_failure_decision verdict;
     hm_ms now;
-    unsigned requested[NODES][NODES]; /* who was asked about whom, how often */
-    bool left[NODES];                 /* no members any more */
+    unsigned requested[NODES][NODES]; /* query counts, by observer and subject */
+    bool left[NODES];                 /* nodes that are no longer members */
 };
 
 static struct hm_peer peer_of(size_t number)
@@ -140,13 +140,13 @@ TEST(test_six_of_eight_remove, begin, end)
         report(world, i, 20, true);
         assert_int_equal(gone(world), 0);
     }
-    report(world, 30, 20, true); /* does not watch it */
+    report(world, 30, 20, true); /* not an observer of node 20 */
     assert_int_equal(gone(world), 0);
     report(world, 17, 20, true);
     assert_int_equal(gone(world), 1);
-    assert_int_equal(gone(world), 0); /* once */
+    assert_int_equal(gone(world), 0); /* reported only once */
     pass(world, 1500);
-    assert_int_equal(gone(world), 1); /* it was not committed: again */
+    assert_int_equal(gone(world), 1); /* repeated, because it was not committed */
     struct hm_peer removed = peer_of(20);
     hm_failure_decision_forget(&world->verdict, &removed.id);
     pass(world, 1500);
@@ -158,17 +158,17 @@ TEST(test_an_unresponsive_observer_is_checked_and_replaced, begin, end)
     struct world *world = *given;
     doubt(world, 19, 20);
     for (size_t i = 12; i < 18; i++) {
-        doubt(world, i, 20); /* all but 18 say that they look */
+        doubt(world, i, 20); /* all except 18 report that they are probing */
     }
     pass(world, 350);
     assert_int_equal(world->requested[18][17], 0);
     pass(world, 100);
     assert_int_equal(world->requested[18][17], 1);
     for (size_t i = 10; i < 18; i++) {
-        doubt(world, i, 18); /* it answers nobody else either */
+        doubt(world, i, 18); /* node 18 is unresponsive too */
     }
     pass(world, 400);
-    assert_int_equal(world->requested[20][11], 1); /* the next before them looks in its place */
+    assert_int_equal(world->requested[20][11], 1); /* the next observer on the ring replaces it */
 }
 
 TEST(test_one_found_alive_by_some_is_soon_forgotten, begin, end)
@@ -187,7 +187,7 @@ TEST(test_one_found_alive_by_some_is_soon_forgotten, begin, end)
 TEST(test_what_is_disputed_waits_for_what_still_is, begin, end)
 {
     struct world *world = *given;
-    report(world, 19, 20, false); /* no inquiry yet: void */
+    report(world, 19, 20, false); /* ignored: no inquiry is open */
     report(world, 18, 20, true);
     report(world, 19, 20, false);
     report(world, 38, 39, true);
@@ -195,14 +195,14 @@ TEST(test_what_is_disputed_waits_for_what_still_is, begin, end)
     for (size_t i = 12; i < 18; i++) {
         report(world, i, 20, true);
     }
-    assert_int_equal(gone(world), 0); /* 39 may go with it */
+    assert_int_equal(gone(world), 0); /* node 39 may be removed in the same batch */
     for (size_t i = 31; i < 37; i++) {
         report(world, i, 39, true);
     }
     assert_int_equal(gone(world), 2);
 }
 
-/* Those that died together are noticed one by one, and go together. */
+/* Nodes that died together are detected one by one, but removed together. */
 TEST(test_what_is_decided_waits_for_what_several_doubt, begin, end)
 {
     struct world *world = *given;
@@ -220,7 +220,8 @@ TEST(test_what_is_decided_waits_for_what_several_doubt, begin, end)
     assert_int_equal(gone(world), 2);
 }
 
-/* Where several died, whom one doubts died as well, most likely: its others still look. */
+/* After several failures, a node with a single suspicion has probably died too, and its other
+ * observers are still probing. */
 TEST(test_several_wait_for_a_single_doubt, begin, end)
 {
     struct world *world = *given;
@@ -235,7 +236,8 @@ TEST(test_several_wait_for_a_single_doubt, begin, end)
     assert_int_equal(gone(world), 3);
 }
 
-/* Five of eight are one too few, unless those who found it alive once say so again. */
+/* Five of eight reports are one too few, unless the observers that earlier saw the node alive
+ * confirm that again. */
 TEST(test_an_observer_that_saw_the_node_alive_is_queried_again, begin, end)
 {
     struct world *world = *given;
@@ -262,7 +264,7 @@ TEST(test_an_observer_that_saw_the_node_alive_is_queried_again, begin, end)
     assert_int_equal(gone(world), 1);
 }
 
-/* A node that heard nobody found all gone whom it watched, and was removed itself. */
+/* An isolated node reported all its subjects as failed, and was then removed itself. */
 TEST(test_a_node_that_was_removed_has_no_vote, begin, end)
 {
     struct world *world = *given;
@@ -271,11 +273,11 @@ TEST(test_a_node_that_was_removed_has_no_vote, begin, end)
     }
     report(world, 19, 20, true);
     world->left[19] = true;
-    pass(world, 3000); /* nobody else says a word */
+    pass(world, 3000); /* no other observer reports */
     assert_int_equal(gone(world), 0);
 }
 
-/* Of the eight that were asked, all but two have failed as well, and were removed. */
+/* Of the eight queried observers, all except two have also failed and were removed. */
 TEST(test_the_last_two_observers_are_enough, begin, end)
 {
     struct world *world = *given;

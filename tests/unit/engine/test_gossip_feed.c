@@ -1,5 +1,5 @@
-/* A feed of events on a small network: every node gets every event once and in order, whatever is
- * lost. */
+/* Tests the gossip event feed on a small network. Every node must receive every event exactly
+ * once and in order, despite message loss. */
 #include "core/engine/gossip_feed.h"
 #include "core/engine/rings.h"
 #include "tests/unit/engine/net.h"
@@ -38,7 +38,7 @@ static const struct hm_id *id_of(const void *context, uint32_t member)
     return &ids[member];
 }
 
-/* Those beside it on the rings, each once. */
+/* Finds the node's neighbors on all rings, without duplicates. */
 static void find_neighbours(const struct hm_rings *rings, size_t number, struct node *node)
 {
     uint32_t around[HM_RINGS_SLICE_MAX];
@@ -141,7 +141,7 @@ static void deliver(struct world *world)
     }
 }
 
-/* What failure detection does all the time: show our place to a neighbour. */
+/* Sends the node's feed position to a neighbor, as the failure detector's pings do. */
 static void ping(struct world *world, size_t i)
 {
     struct node *node = &world->nodes[i];
@@ -231,7 +231,7 @@ TEST(test_all_get_all_under_loss)
     }
 }
 
-/* Without loss one neighbour is left that pushes, and news still travels fast. */
+/* Without loss, only one neighbor keeps pushing, and events still spread quickly. */
 TEST(test_tree_grows)
 {
     struct world *world = found(9, 0, 0);
@@ -247,8 +247,8 @@ TEST(test_tree_grows)
     end(world);
 }
 
-/* One node dies, and whom it pushed to learns of the next event from the one that tells: nobody
- * pings here. */
+/* One node dies. The nodes that it pushed to learn of the next event from an announcing peer,
+ * without any pings. */
 TEST(test_announcements_bypass_failed_nodes)
 {
     for (size_t dead = SOURCES; dead < NODES; dead++) {
@@ -264,7 +264,8 @@ TEST(test_announcements_bypass_failed_nodes)
     }
 }
 
-/* What was caught up is not pushed on; who may wait for it here is told where it can be had. */
+/* Events obtained by catching up are not pushed to neighbors. Neighbors that may be waiting for
+ * them receive an announcement instead. */
 TEST(test_a_long_range_is_announced)
 {
     struct hm_feed feed;
@@ -311,9 +312,7 @@ TEST(test_too_far_behind)
     end(world);
 }
 
-/* One that is at the predecessor's end crosses; one that knows more of the old history, which the
- * survivors of a recovery never had, must not. */
-/* Who may leap does not pull what it could have again for less. */
+/* A node that may skip ahead does not pull events if resynchronizing is cheaper. */
 TEST(test_a_lagging_node_skips_ahead)
 {
     struct hm_feed feed;
@@ -334,7 +333,8 @@ TEST(test_a_lagging_node_skips_ahead)
     hm_feed_fini(&feed);
 }
 
-/* What a feed sends when this comes from `from`: the kind of the message, 0 when it is silent. */
+/* Delivers `message` from node `from`. Returns the kind of the feed's reply, or 0 if there is
+ * none. */
 static uint8_t answer(struct hm_feed *feed, hm_ms now, size_t from,
                       const struct hm_message *message, struct hm_message *sent)
 {
@@ -363,8 +363,7 @@ static uint8_t push(struct hm_feed *feed, hm_ms now, size_t from, uint64_t posit
     return answer(feed, now, from, &message, sent);
 }
 
-/* An event that was kept because it came early is dropped when a range brings it: its memory is
- * free. */
+/* A buffered out-of-order event is freed when a range delivers the same event. */
 TEST(test_a_range_brings_what_came_early)
 {
     struct hm_feed feed;
@@ -383,8 +382,9 @@ TEST(test_a_range_brings_what_came_early)
     hm_feed_fini(&feed);
 }
 
-/* Of three that push the first goes on, the second is to tell and the third to be silent. When the
- * second has told, was pulled from and so is first, the third tells instead. */
+/* Of three pushing peers, the first keeps pushing, the second is asked to announce only, and the
+ * third to send nothing. When a pull promotes the second peer to first, the third peer announces
+ * instead. */
 TEST(test_one_peer_pushes_and_one_announces)
 {
     struct hm_feed feed;
@@ -400,8 +400,8 @@ TEST(test_one_peer_pushes_and_one_announces)
     assert_true(sent.feed_quiet.tells);
     assert_int_equal(push(&feed, 1002, 3, 1, &sent), HM_MSG_feed_quiet);
     assert_false(sent.feed_quiet.tells);
-    assert_int_equal(push(&feed, 1003, 3, 1, &sent), 0);                 /* it was on its way */
-    assert_int_equal(push(&feed, 2000, 3, 1, &sent), HM_MSG_feed_quiet); /* that was lost */
+    assert_int_equal(push(&feed, 1003, 3, 1, &sent), 0); /* it was already in flight */
+    assert_int_equal(push(&feed, 2000, 3, 1, &sent), HM_MSG_feed_quiet); /* the request was lost */
 
     struct hm_message news = {.kind = HM_MSG_feed_news, .feed_news = {FEED_STATE, {1, 2}}};
     assert_int_equal(answer(&feed, 3000, 2, &news, &sent), 0);
@@ -447,7 +447,8 @@ TEST(test_epoch_names_its_predecessor)
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE}, 1);
     hm_feed_start(&feed, (struct hm_feed_position){1, 5});
     hm_feed_set_history(&feed, &a);
-    assert_int_equal(raise(&feed, 6, 2, 3, b, a), HM_STALE); /* raises another epoch than its own */
+    /* Raises an epoch other than its own. */
+    assert_int_equal(raise(&feed, 6, 2, 3, b, a), HM_STALE);
     assert_int_equal(raise(&feed, 6, 2, 2, b, c), HM_STALE);
     assert_int_equal(raise(&feed, 6, 2, 2, b, a), HM_OK);
     assert_int_equal(raise(&feed, 7, 3, 3, c, a), HM_STALE); /* we are in b now */
@@ -456,7 +457,7 @@ TEST(test_epoch_names_its_predecessor)
     hm_feed_fini(&feed);
 }
 
-/* A voter that starts from a snapshot has nothing older to give. */
+/* A voter that starts from a snapshot cannot serve older events. */
 TEST(test_source_begins_at_a_snapshot)
 {
     struct hm_feed feed;
@@ -466,7 +467,7 @@ TEST(test_source_begins_at_a_snapshot)
     hm_feed_init(&feed, &(struct hm_feed_config){.feed = FEED_STATE, .source = true}, 1);
     hm_feed_start(&feed, (struct hm_feed_position){0, 0});
     hm_feed_publish(&feed, 1, &event);
-    hm_feed_publish(&feed, 1, &event); /* told again: nothing happens */
+    hm_feed_publish(&feed, 1, &event); /* a duplicate is ignored */
     assert_int_equal(hm_feed_current_position(&feed).position, 100);
     assert_int_equal(hm_feed_current_position(&feed).epoch, 4);
     struct hm_message message = {.kind = HM_MSG_feed_pull};
@@ -495,7 +496,7 @@ TEST(test_odd_input)
     assert_int_equal(hm_feed_input(&feed, 1, &peer, &message), HM_NOT_STARTED);
     assert_true(hm_feed_deadline(&feed) == HM_NEVER);
     hm_feed_start(&feed, (struct hm_feed_position){1, 5});
-    hm_feed_tick(&feed, 1); /* it saw that the other has more */
+    hm_feed_tick(&feed, 1); /* it saw that the peer is ahead */
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.message.data[0], HM_MSG_feed_pull);
     message.feed_event.feed = FEED_MEMBERS;
@@ -506,12 +507,13 @@ TEST(test_odd_input)
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.notice, HM_FEED_BEHIND);
     hm_feed_start(&feed, (struct hm_feed_position){1, 5});
-    for (uint64_t position = 7; position < 1000000; position += 13) { /* far ahead: nothing grows */
+    /* Far ahead: must not grow memory. */
+    for (uint64_t position = 7; position < 1000000; position += 13) {
         message.feed_event.event = event_at(1, position);
         hm_feed_input(&feed, 1, &peer, &message);
     }
     assert_int_equal(hm_feed_current_position(&feed).position, 5);
-    message.feed_event.event = event_at(0, 6); /* of a history that ended: hears of ours */
+    message.feed_event.event = event_at(0, 6); /* from an old epoch: the sender is sent ours */
     assert_int_equal(hm_feed_input(&feed, 1, &peer, &message), HM_STALE);
     assert_true(hm_outbox_pop(&feed.outbox, &effect));
     assert_int_equal(effect.message.data[0], HM_MSG_feed_range);

@@ -1,4 +1,4 @@
-/* Delays of joins: batches. */
+/* Tests how joins are delayed so that they can be committed in batches. */
 #include "core/engine/join_batch.h"
 #include "tests/unit/test.h"
 
@@ -15,7 +15,7 @@ TEST(test_the_first_join_after_an_idle_period_is_not_delayed)
     assert_int_equal(hm_join_batch_wait(&crowd, 5000 + 4000), 0);
     hm_join_batch_add(&crowd, 9000, 1000);
     assert_true(hm_join_batch_wait(&crowd, 9010) > 0);
-    assert_int_equal(hm_join_batch_wait(&crowd, 9010 + 60000), 0); /* nobody asked meanwhile */
+    assert_int_equal(hm_join_batch_wait(&crowd, 9010 + 60000), 0); /* no calls in between */
 }
 
 TEST(test_half_are_forgotten_every_four_seconds)
@@ -32,13 +32,14 @@ TEST(test_the_longest_wait_is_bounded)
     struct hm_join_batch crowd = {0};
     (void)hm_join_batch_wait(&crowd, 5000);
     for (unsigned i = 0; i < 100; i++) {
-        hm_join_batch_add(&crowd, 5001 + i, UINT32_MAX / 2); /* nor does it run over */
+        hm_join_batch_add(&crowd, 5001 + i, UINT32_MAX / 2); /* must not overflow */
         assert_true(hm_join_batch_wait(&crowd, 5001 + i) <= LONGEST_MS);
     }
     assert_int_equal(hm_join_batch_wait(&crowd, 5200), LONGEST_MS);
 }
 
-/* `count` come within `spread` milliseconds; returns in how many batches they are let in. */
+/* Simulates `count` joins within `spread` milliseconds. Returns the number of batches in which
+ * they are admitted. */
 static unsigned batches(unsigned count, hm_ms spread)
 {
     struct hm_join_batch crowd = {0};

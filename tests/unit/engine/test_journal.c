@@ -1,5 +1,5 @@
-/* The journal on a simulated disk that crashes: durable data is found again, an incomplete tail is
- * removed, and damage is reported with file and offset. */
+/* Tests the journal on a simulated disk that crashes. Durable data must be recovered, an
+ * incomplete tail must be truncated, and corruption must be reported with its file and offset. */
 #include "core/engine/journal_format.h"
 #include "tests/unit/engine/journal_model.h"
 
@@ -11,7 +11,7 @@
 
 struct history {
     struct hm_random random;
-    struct model models[STEPS_MAX + 1]; /* after each number */
+    struct model models[STEPS_MAX + 1]; /* the expected state after each step */
     size_t steps;
 };
 
@@ -35,7 +35,7 @@ static void write_kind(struct history *history, struct hm_journal *journal, uint
                                                        .last_term = model.terms[log][at],
                                                        .state = {filler, 100}}};
     } else if (what == 4) {
-        /* From the leader: another history, so the log goes. */
+        /* A snapshot from the leader has a different history, so the log is discarded. */
         message = (struct hm_message){.kind = HM_MSG_log_snapshot,
                                       .log_snapshot = {.log = log,
                                                        .last_index = model.snapshot[log] + 3,
@@ -68,7 +68,7 @@ static void write_step(struct history *history, struct hm_journal *journal)
     write_kind(history, journal, hm_random_below(&history->random, 20));
 }
 
-/* Which number the recovered state is of; SIZE_MAX when of none. The latest of equal ones. */
+/* Returns the last step whose state equals the recovered state, or SIZE_MAX if there is none. */
 static size_t place_of(const struct history *history, const struct model *model)
 {
     for (size_t i = history->steps + 1; i-- > 0;) {
@@ -120,7 +120,7 @@ TEST(test_what_was_written_is_found)
     }
 }
 
-/* Stops before operation `stop` of the whole run; a write before the sync is torn. */
+/* Runs the disk until just before operation `stop`. An unsynced write is torn. */
 static bool run_until(struct hm_journal *journal, struct disk *disk, size_t stop,
                       struct hm_random *torn, uint64_t *durable)
 {
@@ -147,8 +147,8 @@ struct lane {
     size_t at;
 };
 
-/* The same with what is done beside, the operations of both in any order; what is not done in
- * `turns` operations stays out. */
+/* Like run_until, but randomly interleaves the background operations. Work that is not done
+ * within `turns` operations stays pending. */
 static bool run_lanes_until(struct hm_journal *journal, struct disk *disk, struct lane lanes[2],
                             size_t turns, size_t stop, struct hm_random *random, uint64_t *durable)
 {
@@ -181,8 +181,9 @@ static bool run_lanes_until(struct hm_journal *journal, struct disk *disk, struc
     return true;
 }
 
-/* Of the snapshots only those of a leader, which are not written beside: such a one may be found
- * before its number is durable, and no step of the history looks like that. */
+/* Writes a random step, but no snapshots other than a leader's, which are written in order. A
+ * snapshot that is written in the background may be recovered before its number is durable,
+ * which matches no step of the history. */
 static void write_step_in_order(struct history *history, struct hm_journal *journal)
 {
     uint64_t what = hm_random_below(&history->random, 20);
@@ -222,7 +223,7 @@ static void crash_at_every_operation(const struct hm_journal_config *config)
         size_t place = place_of(&history, &outcome.model);
         assert_true(place != SIZE_MAX && place >= durable);
         cut += outcome.report[0] != 0;
-        /* It goes on from there, and a second recovery finds that too. */
+        /* Writing continues after the recovery, and a second recovery finds the new data too. */
         history.models[0] = outcome.model;
         history.steps = 0;
         for (int i = 0; i < 20; i++) {
@@ -250,7 +251,7 @@ TEST(test_a_crash_at_every_background_operation)
         .segment_bytes = model_small.segment_bytes, .owner = model_small.owner, .sides = true});
 }
 
-/* Its header says so: neither zeros, nor renamed for what is to come. */
+/* Returns true if the header shows a segment in use: neither zero-filled nor renamed for reuse. */
 static bool is_written(const struct hm_disk_file *file)
 {
     uint64_t number = strtoull(file->name + strlen("journal-"), NULL, 16);
@@ -269,12 +270,12 @@ static const char *last_segment(const struct disk *disk)
     return last;
 }
 
-/* Seeds of samples whose last segment is new, and was another before. */
+/* Seeds for samples whose last segment is new (MADE) or recycled (REUSED). */
 #define MADE   3u
 #define REUSED 6u
 
-/* Some segments and snapshots, the last segment without one: then every prefix of its records is a
- * state that was. */
+/* Writes several segments and snapshots. The last segment has no snapshot, so every prefix of
+ * its records is a state that existed. */
 static void write_sample(struct history *history, struct disk *disk, uint64_t seed)
 {
     make_history(history, seed);
@@ -289,8 +290,9 @@ static void write_sample(struct history *history, struct disk *disk, uint64_t se
     assert_int_equal(last->content.data[12] & JOURNAL_REUSED, seed == REUSED);
 }
 
-/* Never a state that was not, never a crash; in an older segment never less than everything.
- * Returns the number that the recovered state is of; SIZE_MAX: recovery was refused. */
+/* Recovers from a corrupted file. Recovery must not crash or invent a state, and must lose
+ * nothing if the file is an older segment. Returns the step of the recovered state, or SIZE_MAX
+ * if recovery was refused. */
 static size_t check_hurt(const struct history *history, const struct disk *disk, const char *file,
                          const char *last, size_t counts[3])
 {
@@ -350,7 +352,7 @@ static void flip_every_byte(uint64_t seed)
         for (size_t at = 0; at < disk.files[file].content.size; at++) {
             uint8_t bit = (uint8_t)(1u << at % 8);
             disk_bytes(&disk.files[file])[at] ^= bit;
-            /* Everything, or all but the last batch, or refused. */
+            /* Recovery finds everything, loses only the last batch, or is refused. */
             assert_true(check_hurt(&history, &disk, disk.files[file].name, last, counts) >=
                         history.steps - 1);
             disk_bytes(&disk.files[file])[at] ^= bit;
@@ -382,7 +384,7 @@ TEST(test_missing_files_are_reported)
         disk_remove(&less, name);
         model_recover(&less, &outcome);
         if (strcmp(name, last_segment(&disk)) != 0 && (!spare || name[0] == 's')) {
-            /* Entries that were cut again may keep a segment that nobody needs. */
+            /* Truncated entries may keep a segment alive that is not actually needed. */
             assert_true(outcome.status == HM_DAMAGED ||
                         model_equal(&outcome.model, &history.models[history.steps]));
             refused += outcome.status == HM_DAMAGED;
@@ -427,7 +429,7 @@ TEST(test_a_full_disk_is_met_early_and_survived)
         assert_true(now >= durable);
         durable = now;
     }
-    /* Both segments are full to the last record; only the write that had no room failed. */
+    /* Both segments are completely full. Only the write that did not fit has failed. */
     assert_int_equal(durable, 6);
     assert_int_equal(index, 8);
     static struct outcome outcome;
@@ -500,7 +502,8 @@ TEST(test_what_is_written_meanwhile_is_one_batch)
     disk_fini(&disk);
 }
 
-/* An engine that installs a snapshot first cuts what its log holds behind it, be that nothing. */
+/* Before installing a snapshot, an engine truncates its log after the snapshot's index, even if
+ * no entries follow. */
 TEST(test_truncation_after_the_end_leaves_no_gap)
 {
     struct disk disk = {.room = UINT64_MAX};
@@ -524,8 +527,8 @@ TEST(test_truncation_after_the_end_leaves_no_gap)
     disk_fini(&disk);
 }
 
-/* A crash comes when the file of the leader's snapshot is there and no record names it yet. What is
- * written after the start follows that snapshot, also for the start after it. */
+/* A crash occurs after the leader's snapshot file is written, but before a record refers to it.
+ * Entries written after the restart follow that snapshot, even after a second restart. */
 TEST(test_what_follows_a_snapshot_that_no_record_names)
 {
     for (uint64_t before = 0; before <= 12; before += 4) {
@@ -557,7 +560,7 @@ TEST(test_what_follows_a_snapshot_that_no_record_names)
 
 #define MOVED_PIECES 6u
 
-/* Entries 1 to 12, as write_entry writes them, two to a piece. */
+/* Moves entries 1 to 12, as write_entry writes them, in pieces of two entries. */
 static void move_entries(struct hm_journal *journal)
 {
     static uint8_t filler[1000];
@@ -579,8 +582,8 @@ static void move_entries(struct hm_journal *journal)
     }
 }
 
-/* A crash anywhere in a move takes no entry; after it the old segments go, also if the crash comes
- * when only some of them are gone. */
+/* A crash at any point in a move loses no entry. The old segments are removed afterward, even if
+ * the crash interrupted their removal. */
 TEST(test_what_is_moved_is_always_whole)
 {
     bool all = false;
@@ -600,7 +603,7 @@ TEST(test_what_is_moved_is_always_whole)
         model_expect(&disk, 0, 12);
         if (all) {
             hm_journal_review(journal);
-            hm_journal_review(journal); /* nothing was begun in between: no reserve */
+            hm_journal_review(journal); /* no segment started in between, so no reserve */
             disk_run(journal, &disk);
             assert_null(disk_find(&disk, "journal-0000000000000001"));
             assert_null(disk_find(&disk, "journal-0000000000000002"));

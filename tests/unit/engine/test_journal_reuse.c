@@ -1,10 +1,10 @@
-/* The journal: reused segments. Their old content must never be taken for new records, also if it
- * was made for that; and without reuse everything works as before. */
+/* Tests the reuse of journal segments. Old content must never be mistaken for new records, even
+ * if it was crafted to look like them. The journal must also work without reuse. */
 #include "core/base/hash.h"
 #include "core/engine/journal_format.h"
 #include "tests/unit/engine/journal_model.h"
 
-/* Entries `from` to `to`, and after each tenth a snapshot that covers all. */
+/* Writes entries `from` to `to`, with a full snapshot after every tenth entry. */
 static void write_on(struct hm_journal *journal, struct disk *disk, uint64_t from, uint64_t to)
 {
     for (uint64_t i = from; i <= to; i++) {
@@ -24,7 +24,7 @@ static struct hm_disk_file *segment_of(struct disk *disk, uint64_t number)
     return disk_find(disk, name);
 }
 
-/* The number of the last file; its oldest one in `first`. */
+/* Returns the number of the newest segment, and stores the number of the oldest in `*first`. */
 static uint64_t last_number(struct disk *disk, uint64_t *first)
 {
     uint64_t number = 1;
@@ -38,7 +38,7 @@ static uint64_t last_number(struct disk *disk, uint64_t *first)
     return number;
 }
 
-/* All up to entry `last` is there, and nothing unusual is told. */
+/* Restarts the journal, and checks that all entries up to `last` are recovered without warnings. */
 static struct hm_journal *restart(struct hm_journal *journal, struct disk *disk, uint64_t last,
                                   struct outcome *outcome)
 {
@@ -51,7 +51,7 @@ static struct hm_journal *restart(struct hm_journal *journal, struct disk *disk,
     return journal;
 }
 
-/* Whatever the moment of a restart: nothing is lost, and nothing unusual is told. */
+/* A restart at any moment loses nothing and causes no warnings. */
 TEST(test_a_steady_load_allocates_nothing)
 {
     static struct outcome outcome;
@@ -69,7 +69,7 @@ TEST(test_a_steady_load_allocates_nothing)
     disk_fini(&disk);
 }
 
-/* A crash comes when a segment has its new name and no record. */
+/* Simulates a crash after a segment was renamed for reuse, but before it received a record. */
 static void make_renamed(struct disk *disk, uint64_t *last)
 {
     uint64_t first;
@@ -102,7 +102,7 @@ TEST(test_only_the_last_may_be_an_older_one)
     assert_string_equal(outcome.report, "");
     assert_int_equal(outcome.model.last[0], 60);
 
-    /* Another node's; of a number to come. */
+    /* Tests a header that belongs to another node, and a header with a future segment number. */
     uint8_t header[JOURNAL_HEADER_BYTES];
     memcpy(header, file->content.data, sizeof header);
     for (int round = 0; round < 2; round++) {
@@ -115,7 +115,7 @@ TEST(test_only_the_last_may_be_an_older_one)
         memcpy(disk_bytes(file), header, sizeof header);
     }
 
-    /* Its first sector is lost, but records are behind it. */
+    /* The segment's first sector is lost, but records follow that sector. */
     struct hm_journal *journal = hm_journal_new(&model_small);
     model_recover_into(journal, &disk, &outcome);
     for (uint64_t i = 61; i <= 68; i++) {
@@ -133,7 +133,7 @@ TEST(test_only_the_last_may_be_an_older_one)
     disk_fini(&disk);
 }
 
-/* Each of them is the first entry of log 1 at a number and place to come. */
+/* Forges a record that is the first entry of log 1, for a future segment and sequence number. */
 static size_t forge(uint8_t *into, uint64_t number, uint64_t sequence)
 {
     struct hm_buf body = {0};
@@ -159,8 +159,9 @@ static size_t forge(uint8_t *into, uint64_t number, uint64_t sequence)
     return size;
 }
 
-/* Who writes to a log guesses which segment comes next, and writes what would be records there.
- * What comes behind is short, so that all of it is still there when the segment is used again. */
+/* A client guesses the next segment number, and writes data that looks like records of that
+ * segment. Later writes are short, so the forged data is still present when the segment is
+ * reused. */
 TEST(test_client_data_is_not_parsed_as_a_record)
 {
     static struct outcome outcome;
@@ -172,7 +173,7 @@ TEST(test_client_data_is_not_parsed_as_a_record)
         uint64_t first;
         uint64_t last = segment_of(&disk, i) || disk.count ? last_number(&disk, &first) : 1;
         for (size_t k = 0; k < 32; k++) {
-            /* Wherever the value comes to lie, one of eight is aligned. */
+            /* Wherever the value is stored, one of eight copies is aligned. */
             forge(value + 88 * k + k % 8, last + 1 + k / 8, 2 * i + 40);
         }
         struct hm_bytes body = i % 3 == 1 ? (struct hm_bytes){value, sizeof value}
@@ -195,7 +196,8 @@ TEST(test_client_data_is_not_parsed_as_a_record)
     disk_fini(&disk);
 }
 
-/* Everywhere something that could be a large record to come: the search for one ends soon. */
+/* The data looks like the header of a large future record at every offset. The search for
+ * records must still end quickly. */
 TEST(test_a_search_ends)
 {
     static struct outcome outcome;
@@ -205,7 +207,7 @@ TEST(test_a_search_ends)
     struct hm_journal *journal = hm_journal_new(&config);
     for (size_t at = 0; at + 16 <= sizeof value; at += 16) {
         value[at + 6] = 5;   /* a length of 327,680 */
-        value[at + 8] = 200; /* a sequence */
+        value[at + 8] = 200; /* a sequence number */
         value[at + 9] = 1;
     }
     for (uint64_t i = 1; i <= 10; i++) {
@@ -231,7 +233,8 @@ TEST(test_a_search_ends)
     disk_fini(&disk);
 }
 
-/* The rename fails, done or not: the old segments are removed and a new one is made, as without. */
+/* The rename reports a failure, whether or not it took effect. The old segments are removed and
+ * a new segment is created, as without reuse. */
 TEST(test_a_rename_that_fails)
 {
     for (int done = 0; done < 2; done++) {
@@ -267,7 +270,8 @@ TEST(test_a_rename_that_fails)
     }
 }
 
-/* Of what is covered at once so much stays as will be needed; nothing, when little is written. */
+/* When many segments become obsolete together, only as many are kept for reuse as will be
+ * needed, and none if little is written. */
 TEST(test_how_much_stays_in_reserve)
 {
     struct disk disk = {.room = UINT64_MAX};
@@ -293,7 +297,7 @@ TEST(test_how_much_stays_in_reserve)
     disk_fini(&disk);
 }
 
-/* Whatever is in reserve: of the others there is the one in use, and the next. */
+/* Regardless of the reserve, startup reads only the active segment and the next segment. */
 TEST(test_a_start_reads_what_counts)
 {
     static struct outcome outcome;
@@ -307,7 +311,7 @@ TEST(test_a_start_reads_what_counts)
     assert_true(outcome.segments_read <= 3);
     assert_true(hm_journal_bytes(journal) <= 2 * 4096);
 
-    /* They are used again as before it. */
+    /* Segments are reused just as before the restart. */
     size_t allocations = disk.allocations;
     model_write_entries(journal, &disk, 65, 100);
     assert_int_equal(disk.allocations, allocations);
@@ -317,7 +321,7 @@ TEST(test_a_start_reads_what_counts)
     disk_fini(&disk);
 }
 
-/* Whatever it is that cannot be read: nothing is made of the rest. */
+/* If anything is unreadable, recovery uses none of the remaining data. */
 TEST(test_a_disk_that_cannot_be_read)
 {
     static struct outcome outcome;
@@ -340,7 +344,7 @@ TEST(test_a_disk_that_cannot_be_read)
     disk_fini(&disk);
 }
 
-/* Where a disk is full, the room in reserve is for what does not fit. */
+/* On a full disk, the reserve segments are released to make space. */
 TEST(test_a_full_disk_gets_the_reserve)
 {
     for (int sides = 0; sides < 2; sides++) {
@@ -378,7 +382,7 @@ TEST(test_a_full_disk_gets_the_reserve)
         } else {
             assert_int_equal(hm_journal_done(journal, HM_OK), 30);
         }
-        assert_true(hm_journal_failed(journal)); /* what failed is not done yet */
+        assert_true(hm_journal_failed(journal)); /* the failed write is still pending */
         hm_journal_retry(journal);
         assert_int_equal(disk_run(journal, &disk), 40);
         assert_false(hm_journal_failed(journal));

@@ -1,5 +1,4 @@
-/* The journal: snapshots, segments that are created in advance, and segments that are not needed
- * any more. */
+/* Tests journal snapshots, segment preallocation and the removal of obsolete segments. */
 #include "tests/unit/engine/journal_model.h"
 
 static void write_snapshot_at(struct hm_journal *journal, uint64_t index, uint64_t number)
@@ -13,7 +12,7 @@ static void write_snapshot_at(struct hm_journal *journal, uint64_t index, uint64
         number);
 }
 
-/* So large that there is no other upkeep. */
+/* The segments are so large that no other maintenance runs. */
 static const struct hm_journal_config with_sides = {
     .segment_bytes = 1 << 20, .owner = {{1, 2, 3}}, .sides = true};
 
@@ -51,13 +50,13 @@ TEST(test_a_snapshot_is_written_in_the_background)
     disk_remove(&disk, "snapshot-00000000");
     static struct outcome outcome;
     model_recover(&disk, &outcome);
-    assert_int_equal(outcome.status, HM_DAMAGED); /* a record names it */
+    assert_int_equal(outcome.status, HM_DAMAGED); /* a record refers to it */
     hm_journal_free(journal);
     disk_fini(&disk);
 }
 
-/* The leader's snapshot, and the end of the log, wait for what is being written to the same file.
- */
+/* Installing the leader's snapshot, or deleting the log, waits for a pending write to the same
+ * file. */
 TEST(test_what_replaces_a_snapshot_waits_for_it)
 {
     struct hm_message other = {.kind = HM_MSG_log_snapshot,
@@ -77,7 +76,7 @@ TEST(test_what_replaces_a_snapshot_waits_for_it)
         assert_false(hm_journal_output(journal, &batch));
         assert_int_equal(disk_do(&disk, &side.ops[0]), HM_OK);
         assert_false(hm_journal_side_done(journal, HM_OK));
-        assert_false(hm_journal_side_output(journal, &side)); /* the second is of no use any more */
+        assert_false(hm_journal_side_output(journal, &side)); /* the second is now obsolete */
         assert_int_equal(disk_run(journal, &disk), 5);
         if (round) {
             assert_null(disk_find(&disk, "snapshot-00000000"));
@@ -89,8 +88,8 @@ TEST(test_what_replaces_a_snapshot_waits_for_it)
     }
 }
 
-/* After a failure an engine writes again what it does not know to be durable, its snapshot too; of
- * that the first copy still waits. All that was written becomes durable nevertheless. */
+/* After a failure, an engine rewrites everything that it does not know to be durable, including
+ * a snapshot whose first copy is still pending. Everything must still become durable. */
 TEST(test_a_snapshot_written_again_is_reported_durable)
 {
     struct disk disk = {.room = UINT64_MAX};
@@ -110,7 +109,8 @@ TEST(test_a_snapshot_written_again_is_reported_durable)
 static const struct hm_journal_config small_with_sides = {
     .segment_bytes = 4096, .owner = {{1, 2, 3}}, .sides = true};
 
-/* The next segment is made while records are written to this one; a record that needs it waits. */
+/* The next segment is created while records are written to the current segment. A record that
+ * needs the new segment waits for it. */
 TEST(test_a_segment_is_created_in_the_background)
 {
     struct disk disk = {.room = UINT64_MAX};
@@ -140,7 +140,7 @@ TEST(test_a_segment_is_created_in_the_background)
     assert_int_equal(hm_journal_done(journal, HM_OK), 4);
     model_expect(&disk, 0, 4);
 
-    /* Without room ahead of the need nothing has failed; the record that needs it makes it. */
+    /* A failed preallocation is not an error. The segment is created when a record needs it. */
     model_write_entry(journal, 5);
     disk_run(journal, &disk);
     assert_true(hm_journal_side_output(journal, &side));
@@ -163,8 +163,9 @@ static void do_side(struct hm_journal *journal, struct disk *disk,
     assert_false(hm_journal_side_done(journal, HM_OK));
 }
 
-/* Covered segments become the next one, or go, while records are written, but lose their worth only
- * when the first record of a segment is durable: it repeats what they hold, votes among it. */
+/* Obsolete segments are recycled or removed while records are written. They become obsolete only
+ * once the first record of a new segment is durable, because that record repeats their state,
+ * including votes. */
 TEST(test_segments_are_removed_in_the_background)
 {
     struct hm_message snapshot = {.kind = HM_MSG_log_snapshot,
@@ -201,7 +202,7 @@ TEST(test_segments_are_removed_in_the_background)
         assert_int_equal(disk_do(&disk, &batch.ops[i]), HM_OK);
     }
     hm_journal_done(journal, HM_OK);
-    disk_run(journal, &disk);                          /* what is left goes on meanwhile */
+    disk_run(journal, &disk);                          /* the remaining work continues meanwhile */
     assert_true(hm_journal_side_done(journal, HM_IO)); /* it is tried again */
     while (hm_journal_side_output(journal, &side)) {
         do_side(journal, &disk, &side);
@@ -225,9 +226,9 @@ static void write_to_second(struct hm_journal *journal, struct disk *disk, uint6
     disk_run(journal, disk);
 }
 
-/* The first crash comes between a snapshot's file and the record that names it, the second before
- * that record is written after all. The snapshot's last entry is what shows that those behind it
- * follow: its segment stays until then. */
+/* The first crash occurs between writing a snapshot file and the record that refers to it. The
+ * second crash occurs before that record is rewritten. The snapshot's last entry proves that
+ * later entries are contiguous, so its segment must remain until the record exists. */
 TEST(test_a_snapshot_without_a_record_covers_nothing)
 {
     static struct outcome outcome;

@@ -1,4 +1,4 @@
-/* Which keepalives of lite hosts a keeper accepts. */
+/* Tests which keepalives a keeper accepts from lite clients. */
 #include "core/engine/lite_leases.h"
 #include "core/wire/node_key.h"
 #include "tests/unit/engine/net.h"
@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LITE 9u /* its place in the network; the keeper has 0 */
+#define LITE 9u /* the lite client's node number; the keeper is 0 */
 
 static enum hm_status say_at(struct hm_lite_leases *keeper, hm_ms now,
                              const struct hm_keepalive *alive)
@@ -18,7 +18,7 @@ static enum hm_status say_at(struct hm_lite_leases *keeper, hm_ms now,
                                 NULL);
 }
 
-/* No consumer has heard of any host, unless the test says of which version. */
+/* Returns the version in `context`. If `context` is NULL, no host has a known version. */
 static struct hm_version version_of(void *context, const struct hm_id *id)
 {
     (void)id;
@@ -30,7 +30,7 @@ static enum hm_status say(struct hm_lite_leases *keeper, const struct hm_keepali
     return say_at(keeper, 1, alive);
 }
 
-/* As last told. */
+/* Returns the challenge in the keeper's latest reply. */
 static uint64_t challenge_of(struct hm_lite_leases *keeper)
 {
     struct hm_effect effect;
@@ -73,9 +73,9 @@ TEST(test_what_makes_no_sense_is_refused)
     bad[4].config = hm_bytes_of_text("nothing");
     bad[5].version.boot = 0;
     hm_lite_leases_init(&keeper, &self.id, 1, version_of, NULL);
-    assert_int_equal(say(&keeper, &good), HM_NOT_LEADER); /* nobody may keep: it is told so */
+    assert_int_equal(say(&keeper, &good), HM_NOT_LEADER); /* no keeper candidates yet */
     hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
-    /* A recorded one brings nobody back: it knows not what this keeper wants to hear. */
+    /* A replayed keepalive cannot revive a client, because it lacks the keeper's challenge. */
     assert_int_equal(say(&keeper, &good), HM_REPLAYED);
     assert_int_equal(keeper.count, 0);
     good.challenge = challenge_of(&keeper);
@@ -109,7 +109,7 @@ TEST(test_what_makes_no_sense_is_refused)
     assert_int_equal(say(&keeper, &good), HM_WRONG_CLUSTER);
     good.cluster = 0;
     assert_int_equal(say(&keeper, &good), HM_OK);
-    assert_int_equal(say(&keeper, &good), HM_OK); /* again is fine, other content is not */
+    assert_int_equal(say(&keeper, &good), HM_OK); /* a repeat is accepted only if identical */
     web.port = 81;
     hm_buf_clear(&bytes);
     hm_message_encode(&bytes, &config);
@@ -124,8 +124,8 @@ TEST(test_what_makes_no_sense_is_refused)
     hm_buf_fini(&bytes);
 }
 
-/* The network may carry a keepalive twice, and late: neither holds a dead one for longer, nor does
- * it bring one back that is forgotten. */
+/* Keepalives may be duplicated or delayed. They must neither extend a dead client's lease nor
+ * revive a forgotten client. */
 TEST(test_what_is_repeated_is_no_sign_of_life)
 {
     struct hm_lite_leases keeper;
@@ -147,8 +147,8 @@ TEST(test_what_is_repeated_is_no_sign_of_life)
     struct hm_keepalive last = first;
     last.call = 2;
     assert_int_equal(say_at(&keeper, 1000, &last), HM_OK);
-    assert_int_equal(say_at(&keeper, 1400, &last), HM_OK); /* it may not have heard the answer */
-    assert_int_equal(say_at(&keeper, 3900, &first), HM_STALE); /* overtaken */
+    assert_int_equal(say_at(&keeper, 1400, &last), HM_OK);     /* a retry after a lost reply */
+    assert_int_equal(say_at(&keeper, 3900, &first), HM_STALE); /* reordered */
     hm_lite_leases_tick(&keeper, 3999);
     assert_int_equal(keeper.entries[0].lease->version.seq, 2);
     hm_lite_leases_tick(&keeper, 4000);
@@ -158,14 +158,15 @@ TEST(test_what_is_repeated_is_no_sign_of_life)
     assert_int_equal(keeper.count, 0);
     assert_int_equal(say_at(&keeper, 4020, &last), HM_REPLAYED);
     assert_int_equal(keeper.count, 0);
-    last.challenge = challenge_of(&keeper); /* one that lives hears what is to be said */
+    last.challenge = challenge_of(&keeper); /* a live client receives the challenge */
     assert_int_equal(say_at(&keeper, 4030, &last), HM_OK);
     hm_lite_leases_fini(&keeper);
     hm_buf_fini(&bytes);
 }
 
-/* One that is taken over has a whole lease to be heard in; when the log ends it before, as the
- * removal brake does with the dead that it brought back, nothing says that it lives. */
+/* An adopted lite client has a full lease period in which to send a keepalive. If the log ends
+ * the lease earlier, as the removal brake does for dead clients that it restored, there is no
+ * evidence that the client is alive. */
 TEST(test_the_log_ends_what_was_never_seen)
 {
     struct hm_lite_leases keeper;
@@ -189,8 +190,8 @@ TEST(test_the_log_ends_what_was_never_seen)
     hm_lite_leases_fini(&keeper);
 }
 
-/* Where a device at `from` is served that says that it is reached at `said` (NULL: nothing); "no":
- * it is refused. The keeper is at 10.0.0.1. */
+/* Returns the address at which a client is served if it sends from `from` and advertises `said`
+ * (NULL: no address), or "no" if it is rejected. The keeper is at 10.0.0.1. */
 static const char *served_at(const char *from, const char *said, char text[HM_ADDR_TEXT_BYTES])
 {
     struct hm_lite_leases keeper;
@@ -250,7 +251,7 @@ TEST(test_a_lite_client_is_served_where_others_reach_it)
 
 /* ---- signatures ---- */
 
-/* A keeper, and a lite host with a key that it keeps and that the log has. */
+/* A keeper, and a lite client that the keeper holds a lease for and whose key is in the log. */
 struct signing {
     struct hm_lite_leases keeper;
     struct hm_node_key key;
@@ -299,7 +300,7 @@ static void end_signing(struct signing *host)
     hm_arena_fini(&host->arena);
 }
 
-/* The forger has the device's address, and has heard all that it has sent. */
+/* The forger has the lite client's address, and has recorded all its messages. */
 TEST(test_only_the_key_of_a_lite_client_withdraws_it)
 {
     struct signing host;
@@ -307,7 +308,7 @@ TEST(test_only_the_key_of_a_lite_client_withdraws_it)
     start_signing(&host);
     hm_node_key_init(&other, (const uint8_t[HM_KEY_BYTES]){2});
     host.alive.keepalive.withdraw = true;
-    assert_int_equal(say_signed(&host, 2), HM_DENIED); /* the letter of another keepalive */
+    assert_int_equal(say_signed(&host, 2), HM_DENIED); /* the signature of a different keepalive */
     assert_int_equal(hm_lite_leases_input(&host.keeper, 2, &host.from, &host.alive, NULL),
                      HM_DENIED);
     sign_next(&host, &other);
@@ -346,7 +347,8 @@ TEST(test_a_recorded_keepalive_moves_no_lite_client)
     end_signing(&host);
 }
 
-/* Has the keeper adopt the device at a false address. Returns how many requests it submits. */
+/* Makes the keeper adopt the client at a false address. Returns the number of requests
+ * submitted. */
 static size_t adopt_falsely(struct signing *host, bool is_unverified)
 {
     struct hm_host_state state = {host->from.id, {1, 2}, hm_buf_view(&host->config)};
@@ -402,7 +404,7 @@ TEST(test_a_flood_of_signatures_starves_no_lite_client)
     assert_int_equal(checked, 100);
     sign_next(&host, &host.key);
     assert_int_equal(say_signed(&host, 1000), HM_OK);
-    assert_int_equal(say_signed(&host, 1001), HM_BUSY); /* nor does one in the log take all */
+    assert_int_equal(say_signed(&host, 1001), HM_BUSY); /* committed clients are rate-limited too */
     assert_int_equal(say_signed(&host, 1100), HM_OK);
     end_signing(&host);
 }

@@ -1,4 +1,4 @@
-/* What one keeper answers to single keepalives. */
+/* Tests a keeper's replies to individual keepalives. */
 #include "core/engine/lite_leases.h"
 #include "tests/unit/engine/net.h"
 #include "tests/unit/test.h"
@@ -44,7 +44,8 @@ static struct hm_keepalive_reply send_keepalive(struct hm_lite_leases *keeper, h
     return reply.keepalive_reply;
 }
 
-/* Who answers a device can have it sign thousands of keepalives, and send them later. */
+/* A node that replies to a lite client can make it sign thousands of keepalives, and replay them
+ * later. */
 TEST(test_a_challenge_ends)
 {
     HM_LOCAL(hm_arena, arena);
@@ -52,7 +53,7 @@ TEST(test_a_challenge_ends)
     begin(&keeper);
     struct hm_keepalive_reply reply = send_keepalive(&keeper, 1, 0, &arena);
     hm_ms now = 1000;
-    for (; now < 10 * LEASE_MS; now += 1000) { /* the device itself needs no second try */
+    for (; now < 10 * LEASE_MS; now += 1000) { /* the real client never needs a retry */
         reply = send_keepalive(&keeper, now, reply.challenge, &arena);
         assert_int_equal(reply.status, HM_OK);
     }
@@ -63,7 +64,8 @@ TEST(test_a_challenge_ends)
     hm_lite_leases_fini(&keeper);
 }
 
-/* Only that one takes the device at another address, whatever its rank is. */
+/* Only the recorded keeper accepts the client at a new address, regardless of that keeper's
+ * rank. */
 TEST(test_a_lite_client_that_is_not_kept_learns_its_recorded_lease_holder)
 {
     HM_LOCAL(hm_arena, arena);

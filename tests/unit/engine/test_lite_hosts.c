@@ -1,6 +1,6 @@
-/* Lite hosts and their keepers in virtual time: leases of hivemind-lite, keeper engines and the
- * state machine, over a network that loses and repeats messages. Pushes reach all keepers after a
- * while, like with reconciliation; events reach each in order. */
+/* Tests lite clients together with their keepers and the state machine, in virtual time, over a
+ * network that drops and duplicates messages. Pushes reach all keepers after a delay, which
+ * models reconciliation. Each keeper receives events in order. */
 #include "core/engine/lite_leases.h"
 #include "core/lite/lease.h"
 #include "core/log/replica.h"
@@ -17,12 +17,12 @@
 #define NODES       (KEEPERS + LITES) /* keepers first */
 #define INTERVAL_MS 1000u
 #define LEASE_MS    (3 * INTERVAL_MS)
-#define CALM_MS     8000u /* the best keeper is spoken to again, and leases of old are over */
+#define CALM_MS     8000u /* time to return to the best keeper and expire old leases */
 #define REQUESTS    4096u
 
 struct keeper {
     struct hm_lite_leases engine;
-    uint64_t index; /* of the last event that it has seen */
+    uint64_t index; /* index of the last event that it has seen */
     bool dead;
     bool served[LITES];
     bool recorded[LITES];
@@ -33,10 +33,10 @@ struct lite {
     struct lite_lease lease;
     bool dead;
     bool withdrawn;
-    bool settled; /* was served by all once */
+    bool settled; /* was served by all keepers at some point */
 };
 
-/* A request on its way into the log, or, once applied, its answer on the way back. */
+/* A request in flight to the log or, once applied, its reply in flight. */
 struct request {
     hm_ms at;
     size_t keeper;
@@ -48,17 +48,17 @@ struct request {
 struct world {
     struct net net;
     struct hm_state *state;
-    struct hm_replica replica; /* in which it stands, as in a log */
+    struct hm_replica replica; /* wraps `state`, as a log does */
     struct keeper keepers[KEEPERS];
     struct lite lites[LITES];
-    struct hm_host_state best[LITES]; /* highest pushed; config: static or empty */
+    struct hm_host_state best[LITES]; /* the highest pushed version; config may be empty */
     bool best_ended[LITES];
     struct hm_buf config;
     struct request requests[REQUESTS];
     size_t request_count;
     bool quorum;
     uint64_t seq;
-    size_t outages; /* looks at which a settled living lite host was not served somewhere */
+    size_t outages; /* checks at which a settled, running client was not served */
 };
 
 static size_t lite_of(const struct hm_id *id)
@@ -164,7 +164,7 @@ static void answer(struct world *world, const struct request *request)
     hm_arena_fini(&arena);
 }
 
-/* What is no host any more is no matter of reconciliation: its versions may begin anew. */
+/* Removed hosts are excluded from reconciliation, because their versions may restart from zero. */
 static void forget_if_gone(struct world *world, const struct hm_outcome *outcome)
 {
     struct hm_arena arena = {0};
@@ -214,7 +214,8 @@ static void take_effect(struct world *world, size_t number, const struct hm_effe
     } else if (effect->kind == HM_EFFECT_NOTIFY && effect->notice == HM_LITE_LEASES_ADOPT) {
         struct keeper *keeper = &world->keepers[number];
         struct hm_host_state state = {.host = id};
-        (void)hm_view_host(hm_state_view(world->state), &id, &arena, &state); /* else it is gone */
+        /* Fails if the host is gone. */
+        (void)hm_view_host(hm_state_view(world->state), &id, &arena, &state);
         struct hm_version committed = state.version;
         if (hm_version_is_newer(&keeper->seen[lite_of(&id)], &state.version)) {
             state.version = keeper->seen[lite_of(&id)];
@@ -451,7 +452,7 @@ static void finish(struct world *world)
     hm_free(world);
 }
 
-/* They were on their way when their keeper died. */
+/* Drops the requests that were in flight when their keeper died. */
 static void drop_requests(struct world *world, size_t keeper)
 {
     for (size_t i = world->request_count; i-- > 0;) {
@@ -477,7 +478,7 @@ static const struct hm_lease *lease_of(const struct world *world, size_t lite, s
         const struct hm_lite_leases *engine = &world->keepers[i].engine;
         for (size_t j = 0; j < engine->count && !world->keepers[i].dead; j++) {
             if (engine->entries[j].lease && lite_of(&engine->entries[j].id) == lite) {
-                assert_null(found); /* one keeper, no more */
+                assert_null(found); /* at most one keeper */
                 found = engine->entries[j].lease;
                 *keeper = i;
             }
@@ -486,7 +487,8 @@ static const struct hm_lease *lease_of(const struct world *world, size_t lite, s
     return found;
 }
 
-/* Every living lite host is in the log, kept by a living keeper, and served by all; no other is. */
+/* Asserts that exactly the running lite clients are in the log, have a running keeper, and are
+ * served by all nodes. */
 static void assert_calm(const struct world *world)
 {
     for (size_t i = 0; i < LITES; i++) {
@@ -501,7 +503,7 @@ static void assert_calm(const struct world *world)
         for (size_t j = 0; j < KEEPERS; j++) {
             assert_true(world->keepers[j].dead || world->keepers[j].served[i] == alive);
         }
-        if (alive) { /* it may know less of it while the network loses its answers */
+        if (alive) { /* the client's view may lag while replies are lost */
             struct hm_id id = net_peer(keeper).id;
             assert_true(hm_id_equal(&record.keeper, &id));
             assert_true(world->net.loss_permille || (lite->lease.kept && lite->lease.committed));
@@ -526,8 +528,8 @@ TEST(test_all_are_kept_and_go)
         assert_true(world->keepers[0].served[1]); /* not before the lease is over */
         run_for(world, 2500);
         assert_calm(world);
-        start_lite(world, 1, 2); /* and back again, started anew */
-        start_lite(world, 0, 1); /* or with a clock that stood still */
+        start_lite(world, 1, 2); /* returns after a restart */
+        start_lite(world, 0, 1); /* or restarts with a stopped clock */
         run_for(world, 3000);
         assert_calm(world);
         assert_int_equal(world->outages, 0);
@@ -547,7 +549,7 @@ TEST(test_a_lost_lease_holder_causes_no_outage)
         world->net.loss_permille = loss;
         size_t lost = seed % KEEPERS;
         kill_keeper(world, lost);
-        world->lites[seed % LITES].dead = true; /* whose keeper may be the same */
+        world->lites[seed % LITES].dead = true; /* possibly a client of the lost keeper */
         run_for(world, 300);
         fail_keeper(world, lost);
         run_for(world, 3 * LEASE_MS);
@@ -559,7 +561,8 @@ TEST(test_a_lost_lease_holder_causes_no_outage)
     }
 }
 
-/* One that comes back from a pause ends what others keep; a poke mends it within a round trip. */
+/* A keeper that resumes after a pause ends leases that other keepers now hold. A poke repairs
+ * this within one round trip. */
 TEST(test_a_lease_holder_that_returns_takes_nothing)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
@@ -567,9 +570,9 @@ TEST(test_a_lease_holder_that_returns_takes_nothing)
         run_for(world, 5000);
         size_t paused = seed % KEEPERS;
         struct keeper kept = world->keepers[paused];
-        world->keepers[paused].dead = true; /* it hears nothing, and says nothing */
+        world->keepers[paused].dead = true; /* paused: neither receives nor sends */
         run_for(world, 4 * LEASE_MS);
-        world->keepers[paused] = kept; /* as it was: its leases are over by now */
+        world->keepers[paused] = kept; /* resumes with leases that have expired */
         size_t before = world->outages;
         run_for(world, 4000);
         assert_calm(world);
@@ -603,7 +606,9 @@ TEST(test_without_quorum_they_end_and_return)
             }
         }
         world->quorum = true;
-        if (seed % 2 == 0) { /* who said so dies before the log has it: the next one says it */
+        /* The reporting keeper dies before its report is committed, so the next keeper repeats
+         * the report. */
+        if (seed % 2 == 0) {
             size_t keeper = KEEPERS;
             assert_non_null(lease_of(world, 3, &keeper));
             kill_keeper(world, keeper);
@@ -617,8 +622,9 @@ TEST(test_without_quorum_they_end_and_return)
     }
 }
 
-/* Without a quorum nobody counts them all: a keeper goes by its own. One of many is gone soon, most
- * of them at once stay for the time of the brake. */
+/* Without a quorum there is no global count, so each keeper counts its own clients. A single
+ * failed client is removed soon, but a mass failure is held for the duration of the removal
+ * brake. */
 TEST(test_without_quorum_many_are_held)
 {
     struct world *world = found(1, 0);
@@ -647,7 +653,7 @@ TEST(test_without_quorum_many_are_held)
     finish(world);
 }
 
-/* Anything may happen; when it ends, all is as it should be. */
+/* Injects random faults. Once they stop, the system must converge to the correct state. */
 TEST(test_chaos_ends_in_calm)
 {
     for (uint64_t seed = 1; seed <= 30; seed++) {
@@ -686,7 +692,8 @@ TEST(test_chaos_ends_in_calm)
     }
 }
 
-/* The pushes that come out, and what it was told last. */
+/* Drains the keeper's outbox. Returns the number of pushes, and stores the last keepalive reply
+ * in `reported`. */
 static size_t pushes_of(struct hm_lite_leases *keeper, struct hm_keepalive_reply *reported)
 {
     struct hm_effect effect;
@@ -705,7 +712,7 @@ static size_t pushes_of(struct hm_lite_leases *keeper, struct hm_keepalive_reply
     return pushes;
 }
 
-/* The only host of these tests has this version. */
+/* Returns the version of the only host in these tests. */
 static struct hm_version version_told(void *context, const struct hm_id *id)
 {
     (void)id;
@@ -748,8 +755,8 @@ TEST(test_few_wait_for_the_log)
     hm_lite_leases_fini(&keeper);
 }
 
-/* What this node keeps of one that spoke in its second life, while the log has `recorded`, is gone.
- * Returns what is pushed then. */
+/* Ends the lease of a client in its second boot, while the log has the version `recorded`.
+ * Returns the number of resulting pushes. */
 static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
 {
     struct hm_lite_leases keeper;
@@ -784,8 +791,9 @@ static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
     return pushes;
 }
 
-/* A keeper that has just started reads of lives that ended before; consumers forget what was pushed
- * with each, and of a later one, too. Who withdrew, here or at another member, stays gone. */
+/* A keeper that has just started reads about the ends of earlier boots. Each makes consumers
+ * forget the pushed config, even that of a later boot. A client that withdrew, here or at
+ * another member, stays removed. */
 TEST(test_the_end_of_an_earlier_life_is_answered)
 {
     assert_int_equal(pushes_when_gone(&(struct hm_version){1, 2}, false), 1);
@@ -794,9 +802,9 @@ TEST(test_the_end_of_an_earlier_life_is_answered)
     assert_int_equal(pushes_when_gone(&(struct hm_version){2, 2}, true), 0);
 }
 
-/* A keeper that fell with a lite host hears from the others what it had pushed before, and the log
- * never heard: by the log it is still the keeper, and nobody else would end it. Under the version
- * that it has only heard of it knows no config. */
+/* A keeper crashed together with a lite client, and learns from its peers of a push that never
+ * reached the log. According to the log, it is still the keeper, so no other node would end the
+ * lease. The keeper has no config for the version that it learned from its peers. */
 TEST(test_what_was_pushed_before_a_fall_ends)
 {
     struct hm_lite_leases keeper;
@@ -871,7 +879,7 @@ TEST(test_the_load_is_even_and_only_a_lost_share_moves)
     for (size_t i = 0; i < CANDIDATES; i++) {
         assert_in_range(share[i], IDS / CANDIDATES * 85 / 100, IDS / CANDIDATES * 115 / 100);
     }
-    hm_lite_leases_set_doubts(&keeper, &peers[4].id, 1); /* in doubt it comes last */
+    hm_lite_leases_set_doubts(&keeper, &peers[4].id, 1); /* a suspected keeper ranks last */
     for (size_t i = 0; i < IDS; i++) {
         struct hm_id id = net_peer(1000 + i).id;
         assert_int_equal(hm_lite_leases_rank(&keeper, &id, best, 1), 1);
@@ -879,6 +887,6 @@ TEST(test_the_load_is_even_and_only_a_lost_share_moves)
     }
     hm_lite_leases_set_candidates(&keeper, 0, &peers[4], 1);
     assert_int_equal(hm_lite_leases_rank(&keeper, &peers[0].id, best, 2), 1);
-    assert_true(hm_id_equal(&best[0].id, &peers[4].id)); /* but better than nobody */
+    assert_true(hm_id_equal(&best[0].id, &peers[4].id)); /* but is used if it is the only one */
     hm_lite_leases_fini(&keeper);
 }

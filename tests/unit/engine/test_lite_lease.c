@@ -1,5 +1,4 @@
-/* The lease of hivemind-lite: its messages and its output; and two sessions that share a
- * device. */
+/* Tests the lease of hivemind-lite: its messages, its output, and two sessions on one device. */
 #include "core/engine/lite_keepalive.h"
 #include "core/engine/lite_leases.h"
 #include "core/lite/lease.h"
@@ -8,7 +7,8 @@
 
 #define INTERVAL_MS 1000u
 
-/* Its names stand for nobody at first, then for one who is not there, then for others. */
+/* The server names first resolve to nothing, then to an unreachable server, and then to other
+ * servers. */
 TEST(test_servers_may_be_resolved_later)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
@@ -19,7 +19,8 @@ TEST(test_servers_may_be_resolved_later)
     lite_lease_start(&lease, now);
     for (size_t rounds = 0; rounds < 4; rounds++) {
         hm_ms at = lite_lease_deadline(&lease);
-        assert_true(rounds == 0 || (at > now && at <= now + INTERVAL_MS)); /* no loop, no sleep */
+        /* Neither spins nor stalls. */
+        assert_true(rounds == 0 || (at > now && at <= now + INTERVAL_MS));
         now = at;
         assert_false(lite_lease_tick(&lease, now, &payload, &news));
         assert_int_equal(news, LITE_SILENT);
@@ -34,7 +35,7 @@ TEST(test_servers_may_be_resolved_later)
     now = lite_lease_deadline(&lease);
     assert_false(lite_lease_tick(&lease, now, &payload, &news));
     assert_int_equal(news, LITE_SILENT);
-    lite_lease_set_joins(&lease, addrs, 2); /* the silent one is asked last */
+    lite_lease_set_joins(&lease, addrs, 2); /* the unresponsive keeper is tried last */
     now = lite_lease_deadline(&lease);
     assert_true(lite_lease_tick(&lease, now, &payload, &news));
     assert_true(hm_addr_equal(&lease.current, &addrs[1]));
@@ -56,7 +57,8 @@ static enum lite_news hear_kept(struct lite_lease *lease, hm_ms now, const char 
     return news;
 }
 
-/* So answers a new keeper to a device that has moved: its lease goes on at the old address. */
+/* A new keeper sends this refusal to a client that has moved. The lease continues at the old
+ * address. */
 TEST(test_a_refused_withdrawal_is_no_success)
 {
     HM_LOCAL(hm_buf, payload);
@@ -107,7 +109,7 @@ TEST(test_a_refused_virtual_host_is_reported_once)
     hm_buf_fini(&payload);
 }
 
-/* A firewall keeps the device from the first two. */
+/* A firewall blocks the client from the first two members. */
 TEST(test_members_that_never_answer_cost_no_lease)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
@@ -132,17 +134,17 @@ TEST(test_members_that_never_answer_cost_no_lease)
 
 /* ---- two processes of one device ---- */
 
-#define DEVICE 9u /* its first process, in the network; the keeper has 0 */
+#define DEVICE 9u /* node number of the first process; the keeper is 0 */
 #define RUNS   3u
 
-/* A keeper without a log, and processes that all have one id, each at an address of its own. */
+/* A keeper without a log, and several processes with the same id and different addresses. */
 struct device {
     struct hm_lite_leases keeper;
     struct hm_buf config;
     struct lite_lease runs[RUNS];
     bool dead[RUNS];
-    uint8_t places[RUNS];      /* last bytes of their addresses; 0: that of the first */
-    enum lite_news news[RUNS]; /* the last */
+    uint8_t places[RUNS];      /* last address bytes; 0: same as the first process */
+    enum lite_news news[RUNS]; /* the latest news of each process */
     hm_ms now;
 };
 
@@ -192,7 +194,7 @@ static void say(struct device *device, size_t run)
     hm_arena_fini(&arena);
 }
 
-/* `deaf`: this one hears nothing meanwhile. */
+/* Runs for `duration` milliseconds. Process `deaf` receives nothing meanwhile. */
 static void run_device(struct device *device, hm_ms duration, size_t deaf)
 {
     for (hm_ms end = device->now + duration; device->now < end; device->now++) {
@@ -208,7 +210,7 @@ static void run_device(struct device *device, hm_ms duration, size_t deaf)
     }
 }
 
-/* No consumer has heard of any host. */
+/* No host has a known version. */
 static struct hm_version version_of(void *context, const struct hm_id *id)
 {
     (void)context;
@@ -216,8 +218,8 @@ static struct hm_version version_of(void *context, const struct hm_id *id)
     return (struct hm_version){0};
 }
 
-/* One of them is served and the other told why not; who was there first stays, unless it is dead.
- * When the question whether it still runs is lost, the second stays instead. */
+/* One process is served, and the other gets an error. The first process wins, unless it is dead
+ * or the probe that checks on it is lost. */
 TEST(test_a_second_process_of_a_lite_client_is_refused)
 {
     for (size_t served = 0; served < 2; served++) {
@@ -238,9 +240,10 @@ TEST(test_a_second_process_of_a_lite_client_is_refused)
         assert_false(refused->kept);
         assert_int_equal(device.news[1 - served], LITE_REFUSED);
         assert_non_null(strstr(refused->reason, "different --name"));
-        assert_false(lite_lease_withdraw(refused, device.now)); /* that would end the other */
-        /* Both are killed. One that is started anew is kept at once, even if its clock was set
-         * back. */
+        /* That would end the other's lease. */
+        assert_false(lite_lease_withdraw(refused, device.now));
+        /* Both processes are killed. A new process gets a lease immediately, even if its clock
+         * was turned back. */
         device.dead[0] = device.dead[1] = true;
         device.dead[2] = false;
         start_run(&device, 2, 5);
@@ -253,7 +256,7 @@ TEST(test_a_second_process_of_a_lite_client_is_refused)
     }
 }
 
-/* A new cluster has taken the place of the one that is gone. */
+/* A new cluster has replaced the old cluster. */
 TEST(test_another_cluster_keeps_a_lite_client_after_its_lease)
 {
     struct device device = {.now = 1000, .dead = {false, true, true}};
@@ -275,8 +278,8 @@ TEST(test_another_cluster_keeps_a_lite_client_after_its_lease)
     hm_buf_fini(&device.config);
 }
 
-/* Another machine that knows the id of a device waits for the end of its lease; the device itself
- * takes that along to another address. */
+/* Another machine that knows a client's id must wait for the lease to expire. The client itself
+ * keeps its lease when it changes address. */
 TEST(test_no_other_node_takes_a_lease)
 {
     struct device device = {.now = 1000, .dead = {false, true, true}, .places = {0, 6}};
@@ -289,14 +292,14 @@ TEST(test_no_other_node_takes_a_lease)
     run_device(&device, 10, RUNS);
     device.dead[1] = false;
     start_run(&device, 1, 20);
-    run_device(&device, 10, 0); /* the first could answer that it is there */
+    run_device(&device, 10, 0); /* the first process cannot answer the probe */
     assert_int_equal(device.keeper.entries[0].lease->lite.addr.ip[3], 1);
     assert_int_equal(device.news[1], LITE_REFUSED);
     device.places[0] = 8;
     lite_lease_moved(&device.runs[0], device.now);
     run_device(&device, 10, RUNS);
     assert_int_equal(device.keeper.entries[0].lease->lite.addr.ip[3], 9);
-    device.places[0] = 9; /* again, before the next keepalive */
+    device.places[0] = 9; /* moves again before the next keepalive */
     run_device(&device, INTERVAL_MS + 10, RUNS);
     assert_int_equal(device.keeper.entries[0].lease->lite.addr.ip[3], 10);
     run_device(&device, 13 * INTERVAL_MS, RUNS);
@@ -304,7 +307,7 @@ TEST(test_no_other_node_takes_a_lease)
     device.dead[0] = true;
     run_device(&device, 7 * INTERVAL_MS, RUNS);
     assert_true(device.runs[1].kept);
-    /* Nor by another member than its keeper. */
+    /* The lease cannot be taken through a different member either. */
     struct hm_peer other = net_peer(1);
     struct hm_peer thief = {net_peer(20).id, {4, {127, 0, 0, 7}, 1}};
     const struct hm_lite cam = {
@@ -315,7 +318,7 @@ TEST(test_no_other_node_takes_a_lease)
     hm_lite_leases_recorded(&device.keeper, device.now, &cam, &(struct hm_version){1, 2});
     assert_int_equal(hm_lite_leases_input(&device.keeper, device.now, &thief, &message, NULL),
                      HM_NOT_READY);
-    /* What the removal brake has brought back is nowhere. */
+    /* A client that the removal brake has restored is not bound to any address. */
     hm_lite_leases_braked(&device.keeper, &cam.id, true);
     assert_int_equal(hm_lite_leases_input(&device.keeper, device.now, &thief, &message, NULL),
                      HM_REPLAYED);
@@ -323,8 +326,8 @@ TEST(test_no_other_node_takes_a_lease)
     hm_buf_fini(&device.config);
 }
 
-/* Its keeper hears at once that it is elsewhere, and not at the next interval; nor does it count
- * that nobody answered between two addresses. */
+/* The keeper is notified of a new address immediately, not at the next interval. Keepalives that
+ * were lost during the change do not count as failures. */
 TEST(test_another_address_is_reported_at_once)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
@@ -352,7 +355,8 @@ TEST(test_another_address_is_reported_at_once)
     hm_buf_fini(&payload);
 }
 
-/* A keepalive may come by a stream, and a keeper holds the config of each device. */
+/* The limit is needed because a keepalive may arrive over a stream, and a keeper stores every
+ * client's config. */
 TEST(test_a_config_that_fits_no_datagram_is_refused)
 {
     HM_LOCAL(hm_buf, config);

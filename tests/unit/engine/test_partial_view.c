@@ -1,5 +1,5 @@
-/* The slice of one node, updated by events and neighbours, compared with the rings of all
- * members. */
+/* Tests one node's partial membership view, which events and neighbors update, against the rings
+ * of the full membership. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "core/engine/partial_view.h"
@@ -16,15 +16,15 @@ struct world {
     struct hm_random random;
     struct hm_peer all[MEMBERS];
     bool present[MEMBERS];
-    size_t count; /* present, self among them */
+    size_t count; /* number of present members, including self */
     struct hm_rings rings;
     struct hm_partial_view slice;
     uint64_t position;
     hm_ms now;
-    size_t lost; /* said so often */
+    size_t lost; /* number of "lost" notices */
     size_t asks;
     bool silent;                /* neighbours do not answer */
-    struct hm_message reported; /* what waits then */
+    struct hm_message reported; /* the reply that is held back meanwhile */
     struct hm_peer reporter;
     struct hm_member members[HM_RINGS_DEPTH];
 };
@@ -43,7 +43,8 @@ static size_t number_of(const struct world *world, const struct hm_id *id)
     return at;
 }
 
-/* What is known of a side is where the rings of all begin there. */
+/* Checks that each side of the partial view is a prefix of the full ring. Returns true if all
+ * sides are complete. */
 static bool check(const struct world *world)
 {
     bool whole = true;
@@ -111,7 +112,7 @@ static void change(struct world *world, uint32_t i)
     hm_partial_view_reach(&world->slice, world->now, ++world->position);
 }
 
-/* The neighbour answers as its rings are now. */
+/* Replies as the neighbor, from the current rings. */
 static void answer(struct world *world, const struct hm_peer *neighbour,
                    const struct hm_neighbors_query *ask)
 {
@@ -162,7 +163,7 @@ static void mend(struct world *world)
 {
     for (size_t tries = 0; !check(world) && tries < 20; tries++) {
         tick(world);
-        if (world->lost) { /* somebody who knows everybody helps */
+        if (world->lost) { /* a node with the full membership helps */
             struct hm_peer peers[MEMBERS];
             size_t count = 0;
             for (size_t i = 0; i < MEMBERS; i++) {
@@ -212,7 +213,7 @@ TEST(test_unresponsive_neighbours_are_given_up)
     end(world);
 }
 
-/* An answer from a later position counts when that is reached, and not before. */
+/* A reply from a later position is applied only when that position is reached. */
 TEST(test_answers_from_the_future_wait)
 {
     struct world *world = found(9, MEMBERS / 2);
@@ -222,7 +223,8 @@ TEST(test_answers_from_the_future_wait)
     change(world, (uint32_t)number_of(world, &ahead[0].id));
     uint32_t beyond[HM_RINGS_DEPTH];
     hm_rings_beside(&world->rings, 1, &ahead[1].id, true, beyond, HM_RINGS_DEPTH);
-    /* The one beyond leaves, which the teller knows and we do not: it tells of the next. */
+    /* The next member on the ring leaves. The replying neighbor already knows this and this node
+     * does not, so the reply lists the member after it. */
     struct hm_member member = {.id = world->all[beyond[1]].id, .addr = world->all[beyond[1]].addr};
     struct hm_message tell = {.kind = HM_MSG_neighbors_reply,
                               .neighbors_reply = {.ring = 1,
@@ -237,7 +239,7 @@ TEST(test_answers_from_the_future_wait)
     struct hm_peer now[HM_RINGS_DEPTH];
     check(world);
     assert_int_equal(hm_partial_view_beside(&world->slice, 1, true, now), 2);
-    /* What is older than what we know, or comes from somebody else, is of no use. */
+    /* A reply that is outdated, or comes from the wrong peer, is ignored. */
     hm_partial_view_leave(&world->slice, world->now, &member.id);
     tell.neighbors_reply.position = world->position - 1;
     assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
@@ -245,7 +247,7 @@ TEST(test_answers_from_the_future_wait)
     assert_false(hm_partial_view_input(&world->slice, world->now, &world->all[SELF], &tell));
     tell.neighbors_reply.ring = RINGS;
     assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
-    /* An epoch's event comes by both feeds. */
+    /* An epoch event arrives through both feeds. */
     assert_false(hm_partial_view_reach(&world->slice, world->now, world->position - 1));
     assert_int_equal(world->slice.position, world->position);
     end(world);
@@ -264,7 +266,7 @@ TEST(test_moved_and_unvouched)
     check(world);
     size_t observers = hm_partial_view_observers(&world->slice, out);
     assert_true(hm_partial_view_neighbours(&world->slice, out) <= subjects + observers);
-    /* A list that nobody vouches for tells nothing about the rings. */
+    /* An unverified member list provides no information about the rings. */
     hm_partial_view_start(&world->slice, 0, world->position, MEMBERS - 1, world->all, MEMBERS,
                           false);
     assert_int_equal(hm_partial_view_neighbours(&world->slice, out), 0);

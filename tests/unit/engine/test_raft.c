@@ -1,4 +1,4 @@
-/* Raft: clusters with random faults, and hostile messages. */
+/* Tests Raft with random faults and with hostile messages. */
 #include "tests/unit/engine/raft_cluster.h"
 
 #include <malloc.h>
@@ -30,8 +30,9 @@ TEST(test_clusters_under_faults)
                                 totals.changes && totals.crashes && totals.installs));
 }
 
-/* SD cards and busy disks. A leader keeps its place when they become slow, and there is a new one
- * when it ends, or all restart. With good disks that takes an election time and a bit. */
+/* Models SD cards and busy disks. A leader stays in office when the disks become slow, and a new
+ * leader is elected when the leader fails or all nodes restart. With fast disks, that takes
+ * slightly more than one election timeout. */
 TEST(test_slow_disks_have_a_leader)
 {
     static const struct {
@@ -63,7 +64,7 @@ static uint64_t small(struct hm_random *random)
     return hm_random_chance(random, 50) ? hm_random_u64(random) : hm_random_below(random, 9);
 }
 
-/* Messages that could almost be true: right kinds, small numbers. */
+/* Generates plausible messages, with valid kinds and small numbers. */
 static void make_plausible(struct hm_random *random, struct hm_arena *arena,
                            struct hm_message *message)
 {
@@ -218,7 +219,7 @@ TEST(test_what_is_refused)
     hm_raft_free(raft);
 }
 
-/* All that is said is written at once. How many of the notices were of this kind? */
+/* Completes all writes immediately. Returns the number of notices of kind `notice`. */
 static unsigned settle(struct hm_raft *raft, int notice)
 {
     struct hm_effect effect;
@@ -237,7 +238,7 @@ static unsigned settle(struct hm_raft *raft, int notice)
     return count;
 }
 
-/* A round of heartbeats is answered by others; who is alone waits for none. */
+/* Reads normally wait for a round of heartbeat replies, but a sole voter does not wait. */
 TEST(test_a_node_that_is_alone_answers_all_reads)
 {
     struct hm_raft_config config = {.self = {.id = {{1}}}};
@@ -258,7 +259,7 @@ TEST(test_a_node_that_is_alone_answers_all_reads)
     hm_raft_free(raft);
 }
 
-/* It was away, and the entry that removed it is in the snapshot that it gets. */
+/* The node was offline, and the entry that removed it is part of the snapshot that it receives. */
 TEST(test_a_snapshot_reports_the_removal)
 {
     struct hm_voter voters[] = {{.id = {{2}}, .voting = true},
@@ -286,7 +287,8 @@ TEST(test_a_snapshot_reports_the_removal)
     hm_raft_free(raft);
 }
 
-/* Which term does it ask votes for, not waiting for the silence of a leader? 0: none. */
+/* Returns the term for which the node requests votes without waiting for an election timeout, or
+ * 0 if it does not. */
 static uint64_t deposes(struct hm_raft *raft, hm_ms now)
 {
     struct hm_effect effect;
@@ -313,8 +315,9 @@ static uint64_t deposes(struct hm_raft *raft, hm_ms now)
     return term;
 }
 
-/* A leader that has not committed anything there wants to replace what is committed: it had no
- * right to be elected. One that has committed it is left alone, and so is any for a while. */
+/* A leader that tries to replace committed entries, without having committed them itself, should
+ * never have been elected and is deposed. A leader that has committed them is left alone, and
+ * every leader gets a grace period. */
 TEST(test_a_leader_without_what_is_committed_is_deposed)
 {
     struct hm_voter voters[] = {{.id = {{1}}, .voting = true},
@@ -352,8 +355,8 @@ TEST(test_a_leader_without_what_is_committed_is_deposed)
     hm_raft_free(raft);
 }
 
-/* How many messages does the follower send for this append? `reported` counts HM_RAFT_CONTRADICTED.
- */
+/* Returns the number of messages that the follower sends for this append. `reported` counts
+ * HM_RAFT_CONTRADICTED. */
 static unsigned answers(struct hm_raft *raft, hm_ms now, struct hm_append append,
                         unsigned *reported)
 {
@@ -392,7 +395,7 @@ TEST(test_a_leader_with_another_history_gets_no_quorum_from_this_node)
     assert_int_equal(answers(raft, 2, other, &reported), 0);
     assert_int_equal(answers(raft, 2000, (struct hm_append){.term = 5, .round = 2}, &reported), 0);
     assert_false(hm_raft_has_quorum(raft, 2000));
-    other.term = 6; /* each leader has its time to step down */
+    other.term = 6; /* each leader gets time to step down */
     assert_int_equal(answers(raft, 3000, other, &reported), 0);
     assert_int_equal(reported, 0);
     assert_int_equal(answers(raft, 6000, other, &reported), 0);

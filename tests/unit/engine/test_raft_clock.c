@@ -1,4 +1,4 @@
-/* The log time that a leader sets, from the clocks of the voters. */
+/* Tests how the leader derives the log time from the voters' clocks. */
 #include "core/base/memory.h"
 #include "core/engine/raft.h"
 #include "tests/unit/test.h"
@@ -13,7 +13,7 @@ static struct hm_peer peer(uint8_t number)
     return (struct hm_peer){.id = {{number}}, .addr = {.family = 4, .port = number}};
 }
 
-static uint64_t durable; /* number of the last PERSIST */
+static uint64_t durable; /* sequence number of the last PERSIST */
 
 static void drain(struct hm_raft *raft, hm_ms now)
 {
@@ -54,7 +54,8 @@ static void answer(struct hm_raft *raft, hm_ms now, uint8_t from, uint64_t clock
           &(struct hm_message){.kind = HM_MSG_append_reply, .append_reply = reply});
 }
 
-/* Leads three voters at `now` = 1000, elected by itself and by voter 2, whose clock is this. */
+/* Returns the leader of three voters at `now` = 1000. Its clock shows `own_ms`, and voter 2,
+ * which elected it, has `clock_ms`. */
 static struct hm_raft *lead(uint64_t own_ms, uint64_t clock_ms)
 {
     struct hm_voter voters[3];
@@ -79,7 +80,7 @@ TEST(test_votes_bring_the_time)
     assert_true(hm_raft_time(raft, 1000) == NOON);
     assert_true(hm_raft_time(raft, 1500) == NOON + 500);
     hm_raft_free(raft);
-    /* Of two clocks that differ the earlier one counts: nothing leaps. */
+    /* If two clocks differ, the earlier clock is used, so that the log time never jumps ahead. */
     raft = lead(NOON + 48 * HOUR, NOON);
     assert_true(hm_raft_time(raft, 1000) == NOON);
     hm_raft_free(raft);
@@ -95,12 +96,12 @@ TEST(test_the_median_of_the_voters)
     assert_true(hm_raft_time(raft, 1000) == NOON + 2);
     hm_raft_set_wall(raft, 1000, NOON - 48 * HOUR);
     assert_true(hm_raft_time(raft, 1000) == NOON + 1);
-    /* No further off than 10 s: its own. */
+    /* If it is off by no more than 10 s, the leader uses its own clock. */
     hm_raft_set_wall(raft, 1000, NOON - 9998);
     assert_true(hm_raft_time(raft, 1000) == NOON - 9998);
     hm_raft_set_wall(raft, 1000, NOON - 10000);
     assert_true(hm_raft_time(raft, 1000) == NOON + 1);
-    /* One that lies moves nothing; each has its latest word. */
+    /* A single wrong clock has no effect. Only each voter's latest report is used. */
     hm_raft_set_wall(raft, 1000, NOON);
     answer(raft, 1000, 3, UINT64_MAX);
     assert_true(hm_raft_time(raft, 1000) == NOON);

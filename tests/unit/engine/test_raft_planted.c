@@ -1,5 +1,4 @@
-/* Bugs that are planted in the Raft engine on purpose: the clusters of raft_cluster.c must find
- * each. */
+/* Mutation test for Raft: the clusters of raft_cluster.c must detect every planted bug. */
 #include "tests/sim/plant.h"
 #include "tests/unit/engine/raft_cluster.h"
 #include "tests/unit/test.h"
@@ -42,7 +41,8 @@ static const char *const bugs[] = {
     "votes_twice",
 };
 
-/* In a child: a planted bug may also break an assertion of the engine, which is finding it, too. */
+/* Runs in a child process, because a planted bug may trigger an assertion, which also counts as
+ * detection. */
 static bool is_found(const char *bug)
 {
     fflush(stdout);

@@ -1,18 +1,19 @@
-/* Quorums and changes of the voters: all small cases, compared with their definition. */
+/* Tests quorums and voter changes against their definitions, exhaustively for small clusters. */
 #include <string.h>
 
 #include "core/engine/raft_internal.h"
 #include "tests/unit/test.h"
 
 #define VOTERS_MAX 7u
-#define NODES      4u /* of the changes */
+#define NODES      4u /* number of nodes in the voter change tests */
 
 static struct hm_voter voter(unsigned number, bool voting)
 {
     return (struct hm_voter){.id = {{(uint8_t)(number + 1)}}, .voting = voting};
 }
 
-/* The highest of the values that more than half of the voting reach; 0 when nobody votes. */
+/* Returns the highest value that a majority of the voters has reached, or 0 if there are no
+ * voters. */
 static uint64_t by_definition(const struct hm_voter *voters, unsigned count, const uint64_t *values)
 {
     uint64_t best = 0;
@@ -30,8 +31,9 @@ static uint64_t by_definition(const struct hm_voter *voters, unsigned count, con
     return voting ? best : 0;
 }
 
-/* Every vector of what up to seven voters have: as many different values as there are voters make
- * every order of them, ties included. A learner in between, ahead of all, makes no difference. */
+/* Tests every vector of match indexes for up to seven voters. With as many distinct values as
+ * voters, this covers every order, including ties. A learner that is ahead of all voters makes
+ * no difference. */
 TEST(test_quorum_of_all_vectors)
 {
     for (unsigned count = 1; count <= VOTERS_MAX; count++) {
@@ -57,7 +59,7 @@ TEST(test_quorum_of_all_vectors)
     }
 }
 
-/* Every configuration of up to six nodes, voting or not, and every set of them that granted. */
+/* Tests every configuration of up to six voters and learners, with every set of granted votes. */
 TEST(test_elections_of_all_shapes)
 {
     for (unsigned count = 1; count < VOTERS_MAX; count++) {
@@ -108,7 +110,7 @@ static bool all_quorums_meet(unsigned before, unsigned after)
 static raft_voters_change *const changes[] = {raft_voters_add, raft_voters_promote,
                                               raft_voters_remove};
 
-/* A configuration of the four as one number: for each node absent, learning or voting. */
+/* Encodes a configuration of four nodes as a number. Each node is absent, a learner or a voter. */
 static unsigned number_of(const struct hm_voter *voters, uint32_t count)
 {
     unsigned number = 0;
@@ -126,8 +128,8 @@ struct configuration {
     uint32_t count;
 };
 
-/* All sequences of changes among four nodes, as all steps out of every configuration that some
- * sequence leads to. */
+/* Covers all sequences of changes among four nodes, by trying every step from every reachable
+ * configuration. */
 TEST(test_all_sequences_of_changes)
 {
     static struct configuration all[81];
@@ -163,7 +165,7 @@ TEST(test_all_sequences_of_changes)
             }
         }
     }
-    assert_int_equal(queued, 81 - 16); /* all in which somebody votes */
+    assert_int_equal(queued, 81 - 16); /* all configurations with a voter */
     assert_true(steps > queued);
 }
 
@@ -191,8 +193,8 @@ TEST(test_what_changes_refuse)
     assert_int_equal(count, HM_RAFT_VOTERS_MAX);
 }
 
-/* Without a log, and asked for its vote by those whom a recovery left behind: it follows those who
- * recovered all the same. */
+/* A node without a log gets vote requests from nodes that a recovery left behind. It still
+ * follows the recovered nodes. */
 TEST(test_a_node_that_has_nothing_follows_a_recovery)
 {
     struct hm_peer left_behind = {.id = {{2}}};
@@ -212,15 +214,16 @@ TEST(test_a_node_that_has_nothing_follows_a_recovery)
     assert_int_equal(hm_raft_generation(raft), generation);
     struct hm_id leader = hm_raft_leader(raft);
     assert_true(hm_id_equal(&leader, &recovered.id));
-    /* And the others no more. */
+    /* From then on, it ignores the nodes that were left behind. */
     request.vote_request.term = 9;
     assert_int_equal(hm_raft_input(raft, 30, &left_behind, &request), HM_OK);
     assert_int_equal(hm_raft_term(raft), 5);
     hm_raft_free(raft);
 }
 
-/* What a power cut leaves of a founding is founded again; terms that were heard of keep a node from
- * it, for it may have voted in them, unless they were of a generation that is over. */
+/* A bootstrap that a power failure interrupted is repeated. A node that has seen a term must not
+ * bootstrap, because it may have voted in that term, unless the term belongs to an obsolete
+ * generation. */
 TEST(test_an_empty_log_is_bootstrapped)
 {
     struct hm_voter self = voter(1, true);

@@ -1,5 +1,5 @@
-/* Hosts push their configs to a few consumers, and these reconcile: all end up with the same
- * configs. */
+/* Tests reconciliation. Hosts push their configs to a few consumers, and all consumers must
+ * converge on the same configs. */
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
 #include "core/engine/push_replication.h"
@@ -10,8 +10,8 @@
 
 #include <stdio.h>
 
-#define HOLD_MS   10000u /* a config waits so long for its host to be a member, */
-#define HELD_MAX  1000u  /* and so many do */
+#define HOLD_MS   10000u /* how long a config waits for its host to join */
+#define HELD_MAX  1000u  /* maximum number of waiting configs */
 #define CONSUMERS 12u
 #define HOSTS     30u
 #define NODES     (CONSUMERS + HOSTS) /* consumers first */
@@ -44,9 +44,9 @@ struct world {
     struct net net;
     struct consumer consumers[CONSUMERS];
     struct host hosts[NODES]; /* by node number */
-    uint64_t sent[CONSUMERS]; /* pushes to each */
+    uint64_t sent[CONSUMERS]; /* pushes sent to each consumer */
     uint64_t largest;
-    uint64_t versions_sent; /* reconcile_versions */
+    uint64_t versions_sent; /* number of reconcile_versions messages */
 };
 
 /* ---- the table ---- */
@@ -136,7 +136,7 @@ static void close_consumer(struct consumer *consumer)
     hm_reconcile_fini(&consumer->reconcile);
 }
 
-/* This host is a member. */
+/* Adds a host to the consumer's members. */
 static void add_host(struct consumer *consumer, hm_ms now, const struct hm_id *id)
 {
     struct table *table = &consumer->table;
@@ -148,7 +148,7 @@ static void add_host(struct consumer *consumer, hm_ms now, const struct hm_id *i
     hm_reconcile_admit(&consumer->reconcile, now, id);
 }
 
-/* It is none any more. The last one takes its place. */
+/* Removes a host from the consumer's members. The last row fills the gap. */
 static void remove_host(struct consumer *consumer, const struct hm_id *id)
 {
     struct table *table = &consumer->table;
@@ -229,7 +229,7 @@ static uint64_t served(const struct consumer *consumer, size_t host)
     return seq_of(consumer, &id);
 }
 
-/* Has it this version of this host, and that one's config? 0: none. */
+/* Checks that the consumer has version `seq` of the host's config; 0 means no config. */
 static void check_config(const struct consumer *consumer, size_t host, uint64_t seq)
 {
     struct hm_id id = net_peer(host).id;
@@ -305,7 +305,7 @@ static void admit_all(struct world *world)
     }
 }
 
-/* The config says whose it is and which, so that a mix-up shows. */
+/* The config contains its host and version, so that a mix-up is detected. */
 static struct hm_host_state state_of(size_t host, uint64_t seq, size_t size, uint8_t *bytes)
 {
     memset(bytes, ' ', size);
@@ -344,7 +344,7 @@ TEST(test_all_converge_with_fanout_1)
         }
         run(world, 15000);
         expect_same(world);
-        world->versions_sent = 0; /* and then nothing but summaries */
+        world->versions_sent = 0; /* from now on, only summaries */
         run(world, 5000);
         assert_int_equal(world->versions_sent, 0);
         end(world);
@@ -368,7 +368,7 @@ TEST(test_without_loss_it_is_fast)
     end(world);
 }
 
-/* More than one message can carry: in pieces of about 256 KiB. */
+/* State that exceeds one message is sent in pieces of about 256 KiB. */
 TEST(test_newcomer_gets_all_in_pieces)
 {
     struct world *world = found(2, 0, 2);
@@ -436,7 +436,7 @@ TEST(test_early_push_is_held)
     run(world, 5000);
     expect_same(world);
 
-    world->hosts[host].seq = 0; /* too long before it joins: not held any more */
+    world->hosts[host].seq = 0; /* pushed too long before the join, so it expires */
     publish(world, host + 1, 100);
     run(world, 100);
     world->hosts[host + 1].push.version = (struct hm_version){0};
@@ -457,7 +457,7 @@ TEST(test_removed_host_is_forgotten_everywhere)
     publish(world, CONSUMERS + 1, 100);
     run(world, 5000);
     struct hm_id id = net_peer(CONSUMERS).id;
-    for (size_t i = 0; i < CONSUMERS; i++) { /* the news reaches them one after the other */
+    for (size_t i = 0; i < CONSUMERS; i++) { /* consumers learn of the removal one by one */
         remove_host(&world->consumers[i], &id);
         run(world, 300);
     }
@@ -491,7 +491,7 @@ TEST(test_odd_input)
     assert_int_equal(hm_reconcile_offer(reconcile, 1, &state_1), HM_OK);
     assert_int_equal(hm_reconcile_offer(reconcile, 1, &state_1), HM_STALE);
     assert_int_equal(seq_of(&consumer, &state_1.host), 1);
-    for (size_t host = 100; host < 100 + 2 * HELD_MAX; host++) { /* of strangers */
+    for (size_t host = 100; host < 100 + 2 * HELD_MAX; host++) { /* unknown hosts */
         struct hm_host_state other = state_of(host, 1, sizeof bytes, bytes);
         bool fits = host < 100 + HELD_MAX;
         assert_int_equal(hm_reconcile_offer(reconcile, 1, &other), fits ? HM_NOT_READY : HM_FULL);
@@ -505,7 +505,7 @@ TEST(test_odd_input)
     assert_int_equal(consumer.table.count, 1);
     message = (struct hm_message){.kind = HM_MSG_ping};
     assert_int_equal(hm_reconcile_input(reconcile, 1, &peer, &message), HM_BAD_ARGUMENT);
-    struct hm_id late = net_peer(100).id; /* joins when it is held too long, before a tick */
+    struct hm_id late = net_peer(100).id; /* joins after the hold time, but before a tick */
     add_host(&consumer, 1 + HOLD_MS, &late);
     assert_int_equal(seq_of(&consumer, &late), 0);
     remove_host(&consumer, &late);
@@ -518,7 +518,7 @@ TEST(test_odd_input)
     close_consumer(&consumer);
 }
 
-/* One node of two roles, self among the consumers, a consumer that asks. */
+/* Tests a node with two roles, a host that is itself a consumer, and a consumer that pulls. */
 TEST(test_push_to_roles)
 {
     struct hm_pusher push;
@@ -557,8 +557,8 @@ TEST(test_push_to_roles)
     hm_push_fini(&push);
 }
 
-/* A consumer that was restarted has forgotten what it acknowledged: it is pushed to until it says
- * that it has it again, if it lacks anything. */
+/* A restarted consumer has forgotten what it acknowledged. If it lacks anything, the host pushes
+ * until the consumer acknowledges again. */
 TEST(test_a_requester_receives_what_it_lacks)
 {
     struct hm_pusher push;

@@ -1,11 +1,11 @@
-/* The rings of members, compared with a simple computation while members join and leave. */
+/* Tests the membership rings against a naive implementation while members join and leave. */
 #include "core/base/random.h"
 #include "core/engine/rings.h"
 #include "tests/unit/test.h"
 
 #include <string.h>
 
-#define MEMBERS 700u /* some blocks */
+#define MEMBERS 700u /* enough for several blocks */
 #define RINGS   4u
 
 struct world {
@@ -34,7 +34,7 @@ static bool before(const struct world *world, uint32_t ring, size_t a, size_t b)
     return x != y ? x < y : hm_id_compare(&world->all[a], &world->all[b]) < 0;
 }
 
-/* The next member behind `of` (ahead of it when `back`) on a ring, by looking at everyone. */
+/* Returns the member after `of` on a ring (before it if `back`), by a linear search. */
 static size_t naive_next(const struct world *world, uint32_t ring, size_t of, bool back)
 {
     size_t best = MEMBERS;
@@ -67,7 +67,8 @@ static size_t naive(const struct world *world, size_t of, bool back, bool out[ME
     return count;
 }
 
-/* The next two, naively: the second is the next behind the first, unless that is `of` itself. */
+/* Checks the next two members on a ring against a naive search. The second member follows the
+ * first, unless that would be `of` itself. */
 static void check_side(const struct hm_rings *rings, struct world *world, uint32_t ring, size_t of,
                        bool forward)
 {
@@ -80,7 +81,7 @@ static void check_side(const struct hm_rings *rings, struct world *world, uint32
     }
     assert_int_equal(beside[0], first);
     bool was = world->present[of];
-    world->present[of] = true; /* a turn too far would come to it */
+    world->present[of] = true; /* a full turn would reach it */
     size_t second = naive_next(world, ring, first, !forward);
     world->present[of] = was;
     assert_int_equal(count, second == of ? 1 : 2);
@@ -122,7 +123,7 @@ TEST(test_against_naive)
         uint32_t i = (uint32_t)hm_random_below(&random, MEMBERS);
         /* the first rounds stay among few members, where rings wrap and repeat */
         i = round < 500 ? i % 6 : i;
-        /* then they grow beyond what one block takes, and are emptied at last */
+        /* Later, the rings outgrow one block, and are finally emptied. */
         bool add = round < 2500 || hm_random_chance(&random, 300);
         if (world.present[i] && (!add || round < 500)) {
             hm_rings_remove(&rings, i);
@@ -175,7 +176,7 @@ TEST(test_dead_observers_are_replaced)
     hm_rings_fini(&without);
 }
 
-/* Everybody is reached over successors alone: what gossip needs of the rings. */
+/* Every member is reachable through successors alone, which gossip requires. */
 TEST(test_successors_connect_everyone)
 {
     struct hm_random random;

@@ -1,4 +1,5 @@
-/* Failure detection on a small network: failed nodes are reported quickly, and live ones never. */
+/* Tests SWIM failure detection on a small network. Failed nodes must be reported quickly, and
+ * healthy nodes must never be reported. */
 #include "core/engine/swim_internal.h"
 #include "tests/unit/engine/net.h"
 #include "tests/unit/test.h"
@@ -13,7 +14,7 @@ struct node {
     hm_ms paused_until;
     bool refuses;          /* while dead: its kernel answers with ICMP */
     uint32_t out_permille; /* loss of what it sends */
-    bool reported[NODES];  /* gone, not taken back */
+    bool reported[NODES];  /* reported as failed, and not retracted */
     uint64_t reported_at[NODES];
     hm_ms gone_at[NODES];
     unsigned gone_count;
@@ -26,7 +27,7 @@ struct node {
 struct world {
     struct net net;
     struct node nodes[NODES];
-    bool leaderless; /* nobody passes suspicions on */
+    bool leaderless; /* no node forwards suspicions */
 };
 
 static void start(struct world *world, size_t i, uint64_t boot)
@@ -69,7 +70,7 @@ static void end(struct world *world)
     hm_free(world);
 }
 
-/* What the leader does: all who watch the suspect hear of it. */
+/* Forwards a suspicion to all observers of the suspect, as the leader does. */
 static void pass_on(struct world *world, size_t by, const struct hm_effect *effect, bool suspected)
 {
     size_t about = net_node(&effect->peer.id);
@@ -93,7 +94,7 @@ static void note(struct world *world, struct node *node, const struct hm_effect 
     switch ((enum hm_swim_notice)effect->notice) {
     case HM_SWIM_GONE:
         if (node->reported[about]) {
-            break; /* asked again, it says so again */
+            break; /* a repeated query repeats the report */
         }
         node->reported[about] = true;
         pass_on(world, self, effect, false);
@@ -166,7 +167,7 @@ static void deliver(struct world *world)
     }
 }
 
-/* It is kept, not looked for: after whatever came it is what a look at everything gives. */
+/* Checks that the incrementally maintained deadline equals a full recomputation. */
 static void check_deadline(struct hm_swim *swim)
 {
     hm_ms kept = hm_swim_deadline(swim);
@@ -200,7 +201,7 @@ static void kill(struct world *world, size_t i, bool refuses)
     hm_swim_fini(&world->nodes[i].swim);
 }
 
-/* How many of the living observers of `of` report it. */
+/* Returns how many running observers report node `of` as failed. */
 static unsigned reports(const struct world *world, size_t of)
 {
     unsigned count = 0;
@@ -233,7 +234,8 @@ TEST(test_crash_is_reported_by_all)
     }
 }
 
-/* A silent node is reported within two seconds, whenever it fell silent, also after an outage. */
+/* An unresponsive node is reported within two seconds, regardless of when it failed, even after
+ * an outage. */
 TEST(test_silence_is_bounded)
 {
     hm_ms worst = 0;
@@ -255,7 +257,7 @@ TEST(test_silence_is_bounded)
     assert_in_range(worst, 800, 2000);
 }
 
-/* Without anybody who passes suspicions on, it takes longer and ends the same. */
+/* Without a leader to forward suspicions, detection is slower but has the same result. */
 TEST(test_alone_it_takes_longer)
 {
     struct world *world = found(3, 0);
@@ -268,8 +270,8 @@ TEST(test_alone_it_takes_longer)
     end(world);
 }
 
-/* A process that stood still blames nobody: the answers wait in its queue. And who stands still for
- * less than it takes to be sure is not reported. */
+/* A process that was paused suspects no peer, because the acks are waiting in its queue. A node
+ * that pauses for less than the detection time is not reported. */
 TEST(test_a_stalled_node_suspects_no_peer)
 {
     for (uint64_t seed = 1; seed <= 2; seed++) {
@@ -289,8 +291,8 @@ TEST(test_a_stalled_node_suspects_no_peer)
     }
 }
 
-/* Something large fills a slow line for a while, and answers come later than probes wait: a node
- * that does answer is slow, and not gone. */
+/* A large transfer saturates a slow link, so acks arrive after the probe timeout. A node that
+ * responds late must not be reported as failed. */
 TEST(test_late_answers_are_no_loss)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
@@ -304,8 +306,8 @@ TEST(test_late_answers_are_no_loss)
     }
 }
 
-/* Members at the other end of the world answer after 0.2 to 0.6 s. Once that is known they are
- * probed as seldom as neighbours, and a dead one is found all the same. */
+/* Distant members respond after 0.2 to 0.6 s. Once their latency is known, they are probed no
+ * more often than nearby members, and failures are still detected. */
 TEST(test_far_members_are_no_suspects)
 {
     for (hm_ms line = 100; line <= 300; line += 100) {
@@ -331,7 +333,7 @@ TEST(test_far_members_are_no_suspects)
     }
 }
 
-/* The next thing that is sent: its message, and in which form. */
+/* Returns the next send effect, and decodes its message into `out`. */
 static struct hm_effect next_sent(struct hm_swim *swim, struct hm_arena *arena,
                                   struct hm_message *out)
 {
@@ -343,7 +345,7 @@ static struct hm_effect next_sent(struct hm_swim *swim, struct hm_arena *arena,
     return effect;
 }
 
-/* Whoever was let in is watched at once, and may hear of it itself half a second later. */
+/* A new member is probed immediately, but may learn of its own admission half a second later. */
 TEST(test_newcomers_may_be_late)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
@@ -357,7 +359,8 @@ TEST(test_newcomers_may_be_late)
     }
 }
 
-/* What is said to a probe by a subject that is well and wants the next turn in `again`. */
+/* Acks a probe as a healthy subject that requests its next regular probe in `again`
+ * milliseconds. */
 static void answer(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
                    const struct hm_message *ping, hm_ms again)
 {
@@ -369,8 +372,8 @@ static void answer(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
     assert_int_equal(hm_swim_input(swim, now, from, &ack), HM_OK);
 }
 
-/* A node that was only asked about, answered, and is of the slice then: it has turns, and learns by
- * the first how far we are. */
+/* A node that was probed only for an inquiry later enters the partial view. It then gets regular
+ * probes, and the first probe carries our feed position. */
 TEST(test_a_guest_that_becomes_a_subject_has_its_turn)
 {
     struct hm_swim swim;
@@ -395,7 +398,7 @@ TEST(test_a_guest_that_becomes_a_subject_has_its_turn)
     hm_swim_fini(&swim);
 }
 
-/* It watches one alone, whose process ends: the time when it knows. */
+/* Watches a single subject whose process exits. Returns the time of detection. */
 static hm_ms lose_a_subject(struct hm_swim *swim)
 {
     struct hm_peer dead = net_peer(9);
@@ -412,9 +415,8 @@ static hm_ms lose_a_subject(struct hm_swim *swim)
     return now;
 }
 
-/* Whoever watches in the place of a lost one, which may have had a turn to come, stands in for it:
- * from its first probe on there is no gap that is longer than one interval, until its second turn.
- */
+/* An observer that replaces a lost observer also covers the probe that the lost observer might
+ * have sent. From its first probe until its second regular turn, no gap exceeds one interval. */
 TEST(test_an_heir_fills_the_gap_of_its_forerunner)
 {
     struct hm_swim swim;
@@ -436,12 +438,11 @@ TEST(test_an_heir_fills_the_gap_of_its_forerunner)
         last = now;
         answer(&swim, now, &peer, &ping, 6400);
     }
-    assert_int_equal(pings, 8 + 2); /* then it comes in its turn alone */
+    assert_int_equal(pings, 8 + 2); /* afterward, only regular probes */
     hm_swim_fini(&swim);
 }
 
-/* Where many were lost, and where nobody was, as while a cluster starts, each has its turn alone.
- */
+/* No gaps are filled if many members were lost, or if none was, as during cluster startup. */
 static void fill_no_gaps(bool lost, size_t count)
 {
     struct hm_swim swim;
@@ -478,8 +479,9 @@ static void confirm(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer)
     }
 }
 
-/* Who has just begun to watch a node and never heard it knows no incarnation: its doubt confirms
- * ours all the same. `late`: so long after the suspicion; 0: before. */
+/* A new observer that has never heard from the node knows no incarnation, but its suspicion
+ * still confirms ours. `late` is the delay in milliseconds after our suspicion; 0 means before
+ * it. */
 static hm_ms suspicion_lasts(hm_ms late)
 {
     struct hm_swim swim;
@@ -517,11 +519,12 @@ static hm_ms suspicion_lasts(hm_ms late)
 
 TEST(test_doubts_of_newcomers_confirm)
 {
-    assert_in_range(suspicion_lasts(0), 550, 552); /* SUSPICION_MIN_MS, and the way */
+    assert_in_range(suspicion_lasts(0), 550, 552); /* SUSPICION_MIN_MS plus latency */
     assert_in_range(suspicion_lasts(2000), 2000, 2200);
 }
 
-/* Whom this node needs is watched for as long as it says so, and what was found of it is kept. */
+/* A member that this node depends on stays monitored for as long as the node requests it, and
+ * its probe results are retained. */
 TEST(test_a_node_that_is_attended_stays_watched)
 {
     struct hm_swim swim;
@@ -542,7 +545,7 @@ TEST(test_a_node_that_is_attended_stays_watched)
         assert_true(now < 5000 || hm_swim_state(&swim, &peer.id) == HM_SWIM_STATE_GONE);
     }
     assert_int_equal(gone, 1);
-    assert_in_range(pings, 11, 24); /* a ping and a suspicion that it may refute, each time */
+    assert_in_range(pings, 11, 24); /* each round sends a ping and a refutable suspicion */
     for (hm_ms now = 60000; now < 71000; now += 10) {
         hm_swim_tick(&swim, now);
     }
@@ -563,8 +566,8 @@ TEST(test_healthy_under_loss_is_never_reported)
     }
 }
 
-/* Node 2 hears everything, but nine tenths of what it says are lost: refutations get through late,
- * so the report stands. When the loss ends it is taken back, as are its own. */
+/* Node 2 receives everything, but 90 % of its messages are lost. Its refutations arrive late, so
+ * it is reported. When the loss ends, that report and node 2's own reports are retracted. */
 TEST(test_one_way_loss)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
@@ -585,7 +588,7 @@ TEST(test_one_way_loss)
     }
 }
 
-/* Who cannot keep up probes less often, and yet hears of everybody within ten intervals. */
+/* An overloaded node probes less often, but still probes every subject within ten intervals. */
 TEST(test_a_node_that_is_slow_keeps_probing)
 {
     struct world *world = found(1, 0);
@@ -657,7 +660,7 @@ TEST(test_a_report_is_retracted)
 {
     struct world *world = found(6, 0);
     run(world, 5000);
-    tell_stopping(world, 9); /* somebody else said so, and it goes on */
+    tell_stopping(world, 9); /* a false claim: the node keeps running */
     run(world, 11000);
     kill(world, 9, true);
     run(world, 5000);
@@ -673,12 +676,12 @@ TEST(test_forged_refusals_do_not_vote)
     struct world *world = found(7, 0);
     struct hm_id id = net_peer(1).id;
     run(world, 5000);
-    for (unsigned i = 0; i < 1000; i++) { /* more than one for each ping that is out */
+    for (unsigned i = 0; i < 1000; i++) { /* more refusals than outstanding pings */
         hm_swim_refused(&world->nodes[0].swim, world->net.now, &id);
         drain(world, 0);
         run(world, 1);
     }
-    kill(world, 1, false); /* connections that somebody resets while answers are late */
+    kill(world, 1, false); /* forged connection resets while acks are late */
     for (unsigned i = 0; i < 12; i++) {
         hm_swim_look(&world->nodes[0].swim, world->net.now, &id);
         run(world, 10);
@@ -687,7 +690,7 @@ TEST(test_forged_refusals_do_not_vote)
     end(world);
 }
 
-/* What strangers and confused members send changes nothing and grows nothing. */
+/* Messages from unknown peers and confused members change no state and allocate no memory. */
 TEST(test_odd_input)
 {
     struct hm_swim swim;
@@ -705,13 +708,15 @@ TEST(test_odd_input)
     assert_int_equal(hm_swim_input(&swim, 1, &unknown_peer, &message), HM_NOT_FOUND);
     message = (struct hm_message){.kind = HM_MSG_feed_quiet};
     assert_int_equal(hm_swim_input(&swim, 1, &subject, &message), HM_BAD_ARGUMENT);
-    message = (struct hm_message){.kind = HM_MSG_suspect}; /* of a boot that never was */
+    message = (struct hm_message){.kind = HM_MSG_suspect}; /* for a boot that never happened */
     message.suspect.target = net_peer(0).id;
     message.suspect.incarnation = UINT64_MAX;
     assert_int_equal(hm_swim_input(&swim, 1, &unknown_peer, &message), HM_STALE);
     assert_true(hm_swim_incarnation(&swim, &message.suspect.target) == BOOT(3));
-    hm_swim_inquire(&swim, 1, &(struct hm_suspect){.target = net_peer(0).id}); /* of itself, */
-    hm_swim_inquire(&swim, 1, &(struct hm_suspect){.target = net_peer(5).id}); /* and nowhere */
+    /* An inquiry about itself. */
+    hm_swim_inquire(&swim, 1, &(struct hm_suspect){.target = net_peer(0).id});
+    /* An inquiry without an address. */
+    hm_swim_inquire(&swim, 1, &(struct hm_suspect){.target = net_peer(5).id});
     assert_int_equal(swim.count, 1);
     assert_false(hm_outbox_pop(&swim.outbox, &effect));
 
@@ -754,8 +759,8 @@ TEST(test_log_positions_propagate)
     hm_swim_fini(&swim);
 }
 
-/* Frames are brief between two that have heard each other; whoever does not answer such a one is
- * asked in full, and answers so. */
+/* Peers that have heard from each other use brief frames. A peer that does not reply to a brief
+ * frame is probed with a full frame, and replies in full. */
 TEST(test_brief_to_those_who_know_us)
 {
     struct hm_swim swim;
@@ -770,7 +775,7 @@ TEST(test_brief_to_those_who_know_us)
         hm_ms now = hm_swim_deadline(&swim);
         hm_swim_tick(&swim, now);
         assert_int_equal(next_sent(&swim, &arena, &ping).brief,
-                         round > 0); /* the first is in full */
+                         round > 0); /* the first is a full frame */
         assert_int_equal(ping.kind, HM_MSG_ping);
         assert_int_equal(ping.ping.wants, round > 0 ? 1 : 3);
         if (!answers_at_once) {
@@ -782,12 +787,12 @@ TEST(test_brief_to_those_who_know_us)
         }
         ack.ack = (struct hm_ack){.nonce = ping.ping.nonce, .incarnation = BOOT(1)};
         assert_int_equal(hm_swim_input(&swim, now + 1, &peer, &ack), HM_OK);
-        /* The other way round: the answer is as the question was. */
+        /* In the other direction, an ack uses the same form as its ping. */
         assert_int_equal(hm_swim_input(&swim, now + 1, &peer, &ping), HM_OK);
         assert_int_equal(next_sent(&swim, &arena, &ack).brief, !(ping.ping.wants & 2));
         assert_int_equal(ack.kind, HM_MSG_ack);
     }
-    /* A request by somebody else brings us to one that may never have heard of us. */
+    /* An indirect probe may target a node that has never heard from this node. */
     struct hm_peer requester = net_peer(2);
     struct hm_message request = {.kind = HM_MSG_probe_request};
     request.probe_request = (struct hm_probe_request){1, peer.id, peer.addr};

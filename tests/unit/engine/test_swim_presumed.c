@@ -1,11 +1,12 @@
-/* A member that has announced its stop, perhaps before anybody who runs now was started. */
+/* Tests failure detection for a member that has announced a planned stop, possibly before any of
+ * its current observers started. */
 #include "core/engine/swim.h"
 #include "tests/unit/engine/net.h"
 #include "tests/unit/test.h"
 
 #define GRACE_S 30u
 
-/* Lets time pass in which the member's machine refuses all datagrams, or is silent. */
+/* Advances time while the member's machine either refuses all datagrams or does not respond. */
 static void run(struct hm_swim *swim, hm_ms *now, hm_ms duration, const struct hm_peer *refuses)
 {
     struct hm_effect effect;
@@ -35,12 +36,13 @@ TEST(test_refusals_keep_the_grace)
     run(&swim, &now, GRACE_S * 1000 - 100, &peer);
     assert_true(hm_swim_presume_stopping(&swim, now, &peer, GRACE_S));
     run(&swim, &now, 200, &peer);
-    assert_false(hm_swim_presume_stopping(&swim, now, &peer, GRACE_S)); /* once is all */
+    assert_false(hm_swim_presume_stopping(&swim, now, &peer, GRACE_S)); /* granted only once */
     hm_swim_fini(&swim);
 }
 
-/* A deaf node suspects the member, which refutes that by higher incarnations, before and after it
- * announces its stop with the incarnation of its start. Only the next start ends the stop. */
+/* A node that receives nothing suspects the member. The member refutes that with higher
+ * incarnations, both before and after it announces its stop with its initial incarnation. Only
+ * the next start ends the stop. */
 TEST(test_refuted_suspicions_do_not_end_a_stop)
 {
     const uint64_t boot = UINT64_C(1) << 32;

@@ -1,11 +1,12 @@
-/* Refused pings: a member whose process has ended is found by them, and nobody can forge them for
- * one that answers. */
+/* Tests refused pings. Refusals reveal that a member's process has exited, but forged refusals
+ * must not affect a member that still responds. */
 #include "core/engine/swim.h"
 #include "tests/unit/engine/net.h"
 #include "tests/unit/test.h"
 
-/* A subject whose answers take `answer_ms`; from `refused_from` on each ping is refused at once. It
- * answers all the same, or, if `dies`, no more. Returns when it is reported gone; 0: it is not. */
+/* Simulates a subject whose acks take `answer_ms`. From `refused_from` on, each ping is refused
+ * immediately, but the subject keeps responding unless `dies`. Returns when the subject is
+ * reported as failed, or 0 if it never is. */
 static hm_ms gone_after_refusals(hm_ms answer_ms, hm_ms refused_from, bool dies)
 {
     struct hm_swim swim;

@@ -1,4 +1,4 @@
-/* How a node chooses its own address. */
+/* Tests how a node chooses its own address. */
 #include "core/io/address_selection.h"
 #include "tests/unit/test.h"
 
@@ -7,8 +7,8 @@
 
 #define LIST_MAX 4
 
-/* Empty texts are none. A peer is "ADDRESS SOURCE", with "own" or "answered" behind it; a link is
- * "ADDRESS/BITS", with "spare" or "vip" behind it. */
+/* A test case. An empty string means "not set". A peer is "ADDRESS SOURCE", optionally followed
+ * by "own" or "answered". A link is "ADDRESS/BITS", optionally followed by "spare" or "vip". */
 struct row {
     const char *what;
     const char *advertise;
@@ -182,8 +182,8 @@ static struct hm_addr addr_of(const char *text)
     return addr;
 }
 
-/* What is chosen is chosen again by the node that is there now, and after its next start: else it
- * would move for ever. */
+/* Checks that the choice is stable, both in the running node and after a restart. Otherwise, the
+ * node would move forever. */
 static void check_stays(const struct row *row, struct hm_address_inputs *details,
                         const struct hm_selected_address *own)
 {
@@ -267,10 +267,12 @@ TEST(test_moves)
     const struct hm_selected_address last = {HM_ADDRESS_SOURCE_LAST, addr_of("10.0.0.5")};
     const struct hm_selected_address route = {HM_ADDRESS_SOURCE_ROUTE4, addr_of("192.168.7.5")};
     const struct hm_selected_address peers = {HM_ADDRESS_SOURCE_PEERS, addr_of("10.0.0.5")};
-    /* A makeshift is left as soon as there is something better, whoever has joined there. */
+    /* A fallback address is replaced as soon as a better address exists, even if nodes have
+     * joined through it. */
     assert_true(hm_address_selection_moves(&loopback, true, true, &last));
     assert_true(hm_address_selection_moves(&bridge, true, true, &route));
-    /* An address that is there is kept for those who know it; one that is gone is not. */
+    /* An address that still exists is kept, because peers know it. An address that has
+     * disappeared is replaced. */
     assert_false(hm_address_selection_moves(&last, true, true, &route));
     assert_true(hm_address_selection_moves(&last, true, false, &route));
     assert_false(hm_address_selection_moves(&peers, true, false, &route));

@@ -1,4 +1,4 @@
-/* Commands of roles: one that hangs keeps the next ones from running for an hour at most. */
+/* Tests the runner for role commands. A hung command blocks later commands for at most an hour. */
 #include "core/base/bytes.h"
 #include "tests/unit/test.h"
 #include <hivemind/module.h>
@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The node: one watch, which is ready when the command has ended. */
+/* A fake node with one watch, which becomes ready when the command exits. */
 static struct {
     hm_ms now;
     struct pollfd end; /* of the command */
@@ -56,7 +56,7 @@ void hm_module_status_field(struct hm_module_ctx *ctx, const char *key, const ch
     (void)ctx, (void)key, (void)format;
 }
 
-/* Creates a program that ends after 20 s. Its child has the descriptor `reported`, too. */
+/* Creates a program that exits after 20 s. Its child also inherits the descriptor `reported`. */
 static void write_program(char path[], int reported)
 {
     int fd = mkstemp(path);
@@ -99,7 +99,8 @@ TEST(test_end_of_node)
     close(ends[1]);
     assert_int_equal(read(ends[0], &byte, 1), 1);
     hm_module_runner_free(runner);
-    assert_int_equal(poll(&(struct pollfd){ends[0], POLLIN, 0}, 1, 10000), 1); /* all have ended */
+    /* All processes have exited. */
+    assert_int_equal(poll(&(struct pollfd){ends[0], POLLIN, 0}, 1, 10000), 1);
     close(ends[0]);
     unlink(path);
 }

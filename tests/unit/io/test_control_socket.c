@@ -1,4 +1,4 @@
-/* The control socket: commands, answers, and clients that violate the protocol. */
+/* Tests the control socket: commands, replies, and clients that violate the protocol. */
 #include "core/base/memory.h"
 #include "core/io/control_socket.h"
 #include "tests/unit/test.h"
@@ -21,7 +21,7 @@ struct world {
     uv_loop_t loop;
     struct hm_control_server *control;
     size_t repeat;
-    bool holds; /* answers are left to the test to flush */
+    bool holds; /* the test flushes the replies itself */
     size_t messages;
     size_t closed;
     struct hm_control_peer peer;
@@ -74,7 +74,7 @@ static void world_fini(struct world *world)
     assert_int_equal(rmdir(world->directory), 0);
 }
 
-/* The command, in a thread of its own: it blocks. */
+/* A client command, which runs in a separate thread because it blocks. */
 struct caller {
     struct world *world;
     uv_async_t over;
@@ -194,7 +194,7 @@ TEST(test_answers_of_a_turn_are_one_write)
     world_fini(&world);
 }
 
-/* More clients than most machines have, each with an answer of its own. */
+/* Tests an unusually large number of clients, each with a distinct reply. */
 TEST(test_many_connections)
 {
     enum { MANY = 300 };
@@ -215,7 +215,7 @@ TEST(test_many_connections)
         uv_run(&world.loop, UV_RUN_ONCE);
     }
     for (uint32_t i = 0; i < MANY; i++) {
-        /* Some go in between: those behind them are still found. */
+        /* Some connections close along the way, and later connections must still be found. */
         uint32_t at = (i * 7) % MANY;
         uint8_t back[6];
         assert_int_equal(recv(fds[at], back, sizeof back, MSG_WAITALL), (ssize_t)sizeof back);
@@ -230,7 +230,7 @@ TEST(test_many_connections)
     world_fini(&world);
 }
 
-/* Each has the right to its request, all together have not. */
+/* Each request is within the size limit, but together they exceed the total limit. */
 TEST(test_begun_requests_have_a_bound)
 {
     enum { BEGUN = HM_CONTROL_BYTES_MAX / HM_CONTROL_REQUEST_BYTES_MAX + 1 };
@@ -319,7 +319,7 @@ TEST(test_out_of_descriptors)
     for (hm_ms from = uv_now(&world.loop); uv_now(&world.loop) < from + 250; turns++) {
         uv_run(&world.loop, UV_RUN_ONCE);
     }
-    assert_true(turns < 50); /* it rests; spinning would make thousands */
+    assert_true(turns < 50); /* a busy loop would make thousands of turns */
     assert_int_equal(world.messages, 0);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     while (world.messages == 0) {
@@ -337,7 +337,7 @@ TEST(test_one_node_a_path)
     assert_int_equal(hm_control_listen(world.path, &error), -1);
     hm_put_u8(&error, 0);
     assert_non_null(strstr((char *)error.data, "is in use by another node"));
-    /* A file that a killed node left behind is no obstacle. */
+    /* A stale socket file from a killed node does not prevent listening. */
     char stale[100];
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     snprintf(stale, sizeof stale, "%s/run/stale.sock", world.directory);
@@ -383,7 +383,7 @@ TEST(test_paths)
     world_fini(&world);
 }
 
-/* As nginx does, whose first process makes the socket and ends. */
+/* Models nginx, whose first process creates the socket and then exits. */
 TEST(test_the_peer_is_who_serves)
 {
     char path[] = "/tmp/hm_test_control.XXXXXX";

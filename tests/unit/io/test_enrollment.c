@@ -1,5 +1,5 @@
-/* A member that machines without the cluster key ask for it: which questions get an answer, limits,
- * and the cost of a flood. */
+/* Tests enrollment, in which a new machine requests the cluster key from a member: which
+ * requests get a reply, the limits, and the cost of a flood. */
 #include "core/io/transport.h"
 #include "core/wire/enroll_frames.h"
 #include "modules/setup/enroll_client.h"
@@ -18,7 +18,7 @@ struct world {
     struct hm_transport *member;
     struct hm_addr addr;
     int requester;
-    size_t requested; /* the node was */
+    size_t requested; /* number of requests that reached the node */
     uint64_t number;
     struct hm_name name;
     struct hm_enroll_digest question;     /* the last one */
@@ -108,7 +108,7 @@ static void world_fini(struct world *world)
     assert_int_equal(uv_loop_close(&world->loop), 0);
 }
 
-/* All that was sent has been looked at when as many bytes have come in. */
+/* Sends a frame, and waits until the transport has received all its bytes. */
 static void send_frame(struct world *world, const uint8_t frame[HM_ENROLL_FRAME_BYTES], size_t size)
 {
     uint8_t key_hash[HM_TOKEN_HASH_BYTES];
@@ -131,7 +131,7 @@ static struct hm_token token_of(const struct hm_key *of, uint8_t seed)
     return token;
 }
 
-/* A question of `token` that says to be of `signer`'s. */
+/* Builds an enrollment request from `token` that claims to come from `signer`. */
 static void make_question(const struct hm_token *token, const struct hm_token *signer,
                           uint8_t machine, uint8_t frame[HM_ENROLL_FRAME_BYTES])
 {
@@ -152,7 +152,7 @@ static void make_question(const struct hm_token *token, const struct hm_token *s
     hm_buf_fini(&body);
 }
 
-/* The size of what has come back; 0: nothing. */
+/* Receives a reply. Returns its size, or 0 if there is none. */
 static size_t hear(struct world *world, uint8_t answer[HM_ENROLL_FRAME_BYTES])
 {
     ssize_t size = recv(world->requester, answer, HM_ENROLL_FRAME_BYTES, 0);
@@ -171,7 +171,7 @@ TEST(test_a_request_is_checked_once)
     world_init(&world);
     make_question(&token, &token, 1, question);
     send_frame(&world, question, sizeof question);
-    send_frame(&world, question, sizeof question); /* it waits for the log meanwhile */
+    send_frame(&world, question, sizeof question); /* the first request is still pending */
     assert_int_equal(world.requested, 1);
     assert_string_equal(world.name.text, "web-1");
     assert_int_equal(hear(&world, answers[0]), 0);
@@ -181,7 +181,7 @@ TEST(test_a_request_is_checked_once)
                                     &reported, &has_key, &message),
                      HM_OK);
     assert_true(has_key && memcmp(&reported, &key, sizeof key) == 0);
-    /* The answer was lost, or somebody repeats what he recorded: the same bytes. */
+    /* A retransmitted or replayed request gets an identical reply. */
     send_frame(&world, question, sizeof question);
     assert_int_equal(hear(&world, answers[1]), size);
     assert_memory_equal(answers[0], answers[1], size);
@@ -201,13 +201,13 @@ TEST(test_unauthenticated_peers_get_no_reply)
     world_init(&world);
     make_question(&unknown_peer, &unknown_peer, 1, frame); /* of another cluster */
     send_frame(&world, frame, sizeof frame);
-    make_question(&old, &valid, 1, frame); /* of one who knows a token's public half alone */
+    make_question(&old, &valid, 1, frame); /* the sender knows only the token's public key */
     send_frame(&world, frame, sizeof frame);
     assert_int_equal(hm_transport_counters(world.member)->unsealed, 2);
     make_question(&valid, &valid, 1, frame);
-    send_frame(&world, frame, sizeof frame - 1); /* its answer might be longer than it */
+    send_frame(&world, frame, sizeof frame - 1); /* too short: the reply could be larger */
     send_frame(&world, frame, 1);
-    frame[1]++; /* of a release to come */
+    frame[1]++; /* a future version */
     send_frame(&world, frame, sizeof frame);
     assert_int_equal(hm_transport_counters(world.member)->malformed, 3);
     assert_int_equal(world.requested, 0);
@@ -215,7 +215,8 @@ TEST(test_unauthenticated_peers_get_no_reply)
     world_fini(&world);
 }
 
-/* The ids of machines are in the log and on the wire: only the machine itself asks by its own. */
+/* Machine ids are public, in the log and on the wire, but only the machine itself can enroll
+ * with its id. */
 TEST(test_no_machine_enrolls_as_another)
 {
     struct world world;
@@ -288,7 +289,7 @@ TEST(test_a_request_shows_no_name_to_the_network)
     close(fd);
 }
 
-/* The first three answers are what any member can forge. */
+/* Any member could forge the first three replies. */
 TEST(test_only_a_signed_answer_is_final)
 {
     static const struct {
@@ -327,8 +328,8 @@ TEST(test_only_a_signed_answer_is_final)
     world_fini(&world);
 }
 
-/* By somebody who has had a token: signatures are checked up to a limit, and nobody who waits loses
- * his place. */
+/* The attacker once had a token. Signature checks are rate-limited, and no waiting request is
+ * evicted. */
 TEST(test_a_flood_costs_little)
 {
     struct world world;
@@ -350,7 +351,8 @@ TEST(test_a_flood_costs_little)
     world_fini(&world);
 }
 
-/* Whoever has ever seen a token could use up the checks of signatures for all others. */
+/* Anyone who has ever seen a token could otherwise exhaust the signature check budget for all
+ * clients. */
 TEST(test_a_flood_blocks_no_enrollment)
 {
     struct world world;

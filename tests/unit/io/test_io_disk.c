@@ -1,4 +1,5 @@
-/* The disk adapter with a real directory: durable data is found again, and errors are reported. */
+/* Tests the disk adapter on a real directory: durable data is recovered, and errors are
+ * reported. */
 #include "core/base/memory.h"
 #include "core/io/disk.h"
 #include "tests/unit/test.h"
@@ -41,8 +42,8 @@ static void world_init(struct world *world, bool memory)
         hm_disk_new(&world->loop, memory ? NULL : world->directory, &world->times, on_done, world);
 }
 
-/* Stands in for the C library's, and counts. */
-static _Atomic size_t sync_count; /* the disk has a thread */
+/* Number of sync calls. The functions below override the C library's in order to count them. */
+static _Atomic size_t sync_count; /* atomic because the disk has a thread */
 
 int fsync(int fd)
 {
@@ -110,7 +111,7 @@ static bool holds(const struct world *world, const char *name, const char *text,
     return found;
 }
 
-/* The room of a small file's predecessor is there for the next one: a full disk takes it, too. */
+/* A small file reuses its predecessor's space, so it can be written even on a full disk. */
 TEST(test_small_files_need_no_new_space)
 {
     struct world world;
@@ -136,7 +137,7 @@ TEST(test_operations_in_order)
 {
     struct world world;
     world_init(&world, false);
-    char text[] = "abc"; /* what is written into a file is copied: the caller's bytes may go */
+    char text[] = "abc"; /* the data is copied, so the caller may reuse it */
     struct hm_disk_op first[] = {
         op(HM_DISK_ALLOCATE, "segment", "", 0, 20),
         op(HM_DISK_WRITE, "segment", text, 3, 0),
@@ -172,7 +173,7 @@ static struct hm_disk_op rename_op(const char *file, const char *to)
     return made;
 }
 
-/* What is written to a name goes to the file that has it then. */
+/* A write goes to the file that has the name at that moment. */
 TEST(test_a_rename)
 {
     struct world world;
@@ -195,7 +196,8 @@ TEST(test_a_rename)
     hm_disk_submit(world.disk, ops, sizeof ops / sizeof *ops, 1);
     wait_for(&world, 1);
     assert_int_equal(world.statuses[0], HM_OK);
-    assert_int_equal(sync_count, 2 * 3 + 1); /* file and directory of an allocation; the rename */
+    /* File and directory per allocation, plus the rename. */
+    assert_int_equal(sync_count, 2 * 3 + 1);
     assert_true(holds(&world, "b", "accc", 4));
     assert_true(holds(&world, "a", "\0x", 2));
     struct hm_disk_op absent[] = {rename_op("absent", "a")};
@@ -213,14 +215,14 @@ TEST(test_what_follows_a_failure_fails_untried)
     struct hm_disk_op make[] = {op(HM_DISK_ALLOCATE, "a", "", 0, 4)};
     struct hm_disk_op write[] = {op(HM_DISK_REPLACE, "b", "b", 0, 0)};
     hm_disk_submit(world.disk, make, 1, 1);
-    hm_disk_submit(world.disk, make, 1, 2); /* is there already */
+    hm_disk_submit(world.disk, make, 1, 2); /* the file already exists */
     hm_disk_submit(world.disk, write, 1, 3);
     wait_for(&world, 3);
     assert_int_equal(world.statuses[0], HM_OK);
     assert_int_equal(world.statuses[1], HM_EXISTS);
     assert_int_equal(world.statuses[2], HM_EXISTS);
     assert_false(holds(&world, "b", "b", 1));
-    hm_disk_submit(world.disk, write, 1, 4); /* given with the failure known */
+    hm_disk_submit(world.disk, write, 1, 4); /* submitted after the failure was reported */
     struct hm_disk_op absent[] = {op(HM_DISK_WRITE, "absent", "b", 0, 0)};
     hm_disk_submit(world.disk, absent, 1, 5);
     wait_for(&world, 5);
@@ -234,7 +236,7 @@ TEST(test_no_space)
 {
     struct world world;
     world_init(&world, false);
-    /* More than any file system holds in a file. */
+    /* Larger than any file system allows for a file. */
     struct hm_disk_op huge[] = {op(HM_DISK_ALLOCATE, "huge", "", 0, UINT64_C(1) << 62)};
     hm_disk_submit(world.disk, huge, 1, 1);
     wait_for(&world, 1);
@@ -243,7 +245,7 @@ TEST(test_no_space)
     world_fini(&world);
 }
 
-/* Others have filled the disk, but for the reserve. */
+/* Simulates a disk that other programs have filled, except for the reserve. */
 static const char *_Atomic full_disk;
 
 static off_t reserve_bytes(const char *directory)
@@ -263,7 +265,7 @@ ssize_t pwrite(int fd, const void *data, size_t size, off_t at)
     return (ssize_t)syscall(SYS_pwrite64, fd, data, size, at);
 }
 
-/* Writes a log. `log` gets the operations: the last two write it again. */
+/* Writes a log file, and stores the operations in `log`. The last two operations can rewrite it. */
 static void begin_log(struct world *world, struct hm_disk_op log[3])
 {
     world_init(world, false);
@@ -293,7 +295,7 @@ TEST(test_the_log_has_a_reserve)
     world_fini(&world);
 }
 
-/* It would be gone for nothing. */
+/* Releasing the reserve would not help. */
 TEST(test_a_snapshot_that_does_not_fit_leaves_the_reserve)
 {
     struct world world;
@@ -322,7 +324,7 @@ int fdatasync(int fd)
     return errno ? -1 : (int)syscall(SYS_fdatasync, fd);
 }
 
-/* The system has dropped what was written: another sync would find nothing to do. */
+/* The kernel has dropped the dirty pages, so a second sync would falsely succeed. */
 TEST(test_a_failed_sync_is_not_repeated)
 {
     struct world world;
@@ -363,7 +365,7 @@ TEST(test_freeing_does_what_was_queued)
     world_fini(&world);
 }
 
-/* Replaces that of the C library. */
+/* The errno with which the flock override below fails; 0: it succeeds. */
 static int lock_fails_with;
 int flock(int fd, int how)
 {
@@ -431,7 +433,7 @@ int fstatat(int at, const char *name, struct stat *about, int flags)
     return (int)syscall(SYS_newfstatat, at, name, about, flags);
 }
 
-/* Without one of its files a node would begin anew. */
+/* A node that overlooked one of its files would start from scratch. */
 TEST(test_a_file_that_cannot_be_listed_is_an_error)
 {
     struct world world;
@@ -501,7 +503,7 @@ TEST(test_root_changes_the_owner_of_node_files_only)
     assert_int_equal(owner_of(file), 0);
     assert_int_equal(chown(world.directory, 0, 0), 0);
     assert_int_equal(chown(data, 0, 0), 0);
-    assert_int_equal(hm_disk_give(link, USER, USER, &error), HM_OK); /* a link of root */
+    assert_int_equal(hm_disk_give(link, USER, USER, &error), HM_OK); /* a link that root owns */
     assert_int_equal(owner_of(data), USER);
     assert_int_equal(owner_of(file), USER);
     hm_buf_fini(&error);
@@ -510,7 +512,7 @@ TEST(test_root_changes_the_owner_of_node_files_only)
     world_fini(&world);
 }
 
-/* Somebody may build on what is read: a vote, an acknowledgement. */
+/* A vote or an acknowledgement may rely on the data that was read. */
 TEST(test_what_is_read_is_durable)
 {
     struct world world;
@@ -529,7 +531,7 @@ TEST(test_what_is_read_is_durable)
     sync_count = 0;
     assert_int_equal(hm_disk_load(world.directory, &files, &count, &error), HM_OK);
     assert_int_equal(count, 2);
-    assert_int_equal(sync_count, 1); /* their names */
+    assert_int_equal(sync_count, 1); /* the directory */
     for (size_t i = 0; i < 2; i++) {
         char text[8];
         const struct hm_disk_source *source = files[i].source;

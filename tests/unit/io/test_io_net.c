@@ -1,4 +1,4 @@
-/* core/io: key files, routes, resolving names, and messages to the service manager. */
+/* Tests core/io: key files, routes, name resolution and notifications to the service manager. */
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/process.h"
@@ -48,7 +48,8 @@ TEST(test_keyfile)
     assert_int_equal(error.size, 0);
     gid_t group;
     if (hm_group_find(&group) && chown(path, (uid_t)-1, group) == 0) {
-        /* The group of the control socket: read as by earlier releases, and told. */
+        /* A key that the control socket's group can read is accepted, as in earlier releases,
+         * with a warning. */
         assert_int_equal(chmod(path, 0640), 0);
         assert_int_equal(hm_key_file_read(path, &got, &error), HM_OK);
         hm_put_u8(&error, 0);
@@ -63,7 +64,8 @@ TEST(test_keyfile)
     rmdir(directory);
 }
 
-/* Another process of the same user, as nginx's workers are, does not read the key from ours. */
+/* Another process of the same user, such as an nginx worker, cannot read the key from our
+ * memory. */
 TEST(test_memory_is_hidden)
 {
     int ready[2];
@@ -108,7 +110,8 @@ TEST(test_source)
     assert_false(hm_route_is_own(&to));
 }
 
-/* What a node's sockets reach decides which of the machine's addresses it can have. */
+/* The address families of a node's sockets determine which of the machine's addresses it can
+ * use. */
 TEST(test_families)
 {
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -178,7 +181,7 @@ TEST(test_resolver)
     uv_run(&loop, UV_RUN_DEFAULT);
     assert_int_equal(found.calls, 2);
 
-    /* For a node that is not on loopback, loopback means its machine. */
+    /* For a node that is not on loopback, a loopback name resolves to the node's own address. */
     const struct hm_addr own = {.family = 4, .ip = {10, 0, 0, 1}};
     resolver = hm_resolver_new(&loop, names, 1, 9610, &own, &events);
     hm_resolver_start(resolver);

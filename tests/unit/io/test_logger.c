@@ -1,4 +1,5 @@
-/* The log file: one line per event with any content, and repeated lines. */
+/* Tests the logger: each event takes one line regardless of its content. Also tests repeated
+ * lines. */
 #include "core/io/journald.h"
 #include "core/io/logger.h"
 #include "tests/unit/test.h"
@@ -9,7 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Where lines go, and the time. */
+/* The log's output buffer, and a fake clock. */
 struct world {
     struct hm_log log;
     struct hm_buf text;
@@ -111,7 +112,7 @@ TEST(test_what_is_not_read_is_counted)
     world_fini(&world);
 }
 
-/* Standard error is a pipe that nobody reads: what is logged returns all the same. */
+/* Logging must not block if standard error is a full pipe. */
 TEST(test_a_full_pipe_does_not_stop_us)
 {
     struct hm_log log;
@@ -133,7 +134,7 @@ TEST(test_a_full_pipe_does_not_stop_us)
     close(ends[1]);
 }
 
-/* systemd tells which stream its journal reads. */
+/* systemd identifies the stream that its journal reads. */
 TEST(test_the_journal_gets_priorities)
 {
     char text[1024] = "";

@@ -1,5 +1,5 @@
-/* Work that threads of modules post to the node's thread: all of it is done, in order, in that
- * thread. */
+/* Tests the queue through which module threads post work to the node's thread. Every item must
+ * run on the node's thread, in order. */
 #include "core/io/thread_queue.h"
 #include "tests/unit/test.h"
 
@@ -12,9 +12,9 @@
 
 static struct hm_thread_queue *posts;
 static pthread_t loop_thread;
-static size_t next[THREADS]; /* of each thread: what comes next */
+static size_t next[THREADS]; /* the next expected item, per thread */
 static size_t run_count;
-static size_t ended_count; /* without a node */
+static size_t ended_count; /* items that ran without a node */
 static size_t before_count;
 
 static void before(void *context)
@@ -57,7 +57,7 @@ TEST(test_posts_of_many_threads)
         pthread_join(threads[i], NULL);
     }
     assert_true(before_count > 0);
-    /* The node ends before these are run. */
+    /* The node stops before these items run. */
     next[1] = 0;
     add((void *)1);
     assert_int_equal(ended_count, 0);

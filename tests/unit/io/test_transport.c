@@ -1,4 +1,4 @@
-/* Two transports on loopback: received messages, refusals, and notifications. */
+/* Tests two transports on loopback: message delivery, refusals and notifications. */
 #include "core/io/transport_internal.h"
 #include "tests/unit/io/transport_world.h"
 
@@ -17,7 +17,7 @@ TEST(test_datagrams_both_ways)
     UNTIL(&world, world.a.datagrams == 100);
     assert_int_equal(world.a.cluster, 0);
     assert_int_equal(world.a.payloads + world.a.ups + world.a.downs, 0);
-    /* What is too long for a datagram takes the stream. */
+    /* A payload that is too long for a datagram is sent over the stream. */
     struct hm_buf longer = {0};
     memset(hm_buf_extend(&longer, HM_WIRE_DATAGRAM_BYTES_MAX + 1), 'x', longer.size);
     send_bytes(world.a.transport, &world.b.addr, false, hm_buf_view(&longer));
@@ -53,7 +53,7 @@ TEST(test_brief_datagrams)
     world_fini(&world);
 }
 
-/* Restored with its memory, a machine would go on with the same nonces. */
+/* A VM that is restored from a memory snapshot would otherwise reuse nonces. */
 TEST(test_a_new_salt)
 {
     struct world world;
@@ -96,7 +96,7 @@ TEST(test_ipv6_and_both)
     UNTIL(&world, world.a.datagrams == 1);
     send_text(&world.b, &world.a.addr, true, "stream back");
     UNTIL(&world, world.a.payloads == 1);
-    /* A refusal over IPv4 is told by a socket of IPv6 as well. */
+    /* An IPv6 socket also reports a refusal over IPv4. */
     hm_transport_free(world.a.transport);
     world.a.transport = NULL;
     send_text(&world.b, &world.a.addr, false, "gone?");
@@ -131,8 +131,7 @@ TEST(test_ten_megabytes_in_order)
     assert_int_equal(world.b.crc, crc);
     assert_int_equal(world.a.ups, 1);
     assert_int_equal(world.a.downs, 0);
-    /* One that is too long is dropped. The longest message there may be arrives, with its envelope.
-     */
+    /* An oversized payload is dropped. A message of the maximum size arrives, with its envelope. */
     hm_buf_clear(&payload);
     memset(hm_buf_extend(&payload, HM_WIRE_MESSAGE_BYTES_MAX + 100), 'm',
            HM_WIRE_MESSAGE_BYTES_MAX + 100);
@@ -161,7 +160,7 @@ static void on_cluster_answered(void *context, uint64_t call, enum hm_status sta
     end->bytes = answer.size;
 }
 
-/* Two clusters with keys of their own, and one key for questions between them. */
+/* Two clusters have separate cluster keys, and share a federation key for requests between them. */
 TEST(test_another_cluster)
 {
     struct world world;
@@ -175,7 +174,7 @@ TEST(test_another_cluster)
         ends[i]->transport->events.cluster_request = on_cluster_asked;
         ends[i]->transport->events.cluster_answered = on_cluster_answered;
     }
-    /* Without a federation key, and with a foreign one, nobody is heard. */
+    /* Requests fail without a federation key, and with a wrong key. */
     hm_transport_request(world.a.transport, &world.b.addr, 1, hm_bytes_of_text("question"));
     UNTIL(&world, world.a.ups == 1);
     assert_int_equal(world.a.why, HM_UNSEALED);
@@ -183,14 +182,14 @@ TEST(test_another_cluster)
     hm_transport_request(world.a.transport, &world.b.addr, 2, hm_bytes_of_text("question"));
     UNTIL(&world, world.a.ups == 2);
     assert_int_equal(world.a.why, HM_UNSEALED);
-    /* During a change of keys the old one is good, too. */
+    /* During key rotation, the old key is also accepted. */
     hm_transport_federate(world.b.transport, &both);
     memset(hm_buf_extend(&world.b.last, HM_CLUSTER_BYTES_MAX), 'x', HM_CLUSTER_BYTES_MAX);
     hm_transport_request(world.a.transport, &world.b.addr, 3, hm_bytes_of_text("question"));
     UNTIL(&world, world.a.ups == 3);
     assert_int_equal(world.a.why, HM_OK);
     assert_int_equal(world.a.bytes, HM_CLUSTER_BYTES_MAX);
-    /* What a cluster sends to its own nodes does not arrive in another one. */
+    /* Messages that a cluster sends to its own nodes are not delivered in a different cluster. */
     assert_int_equal(world.b.payloads, 0);
     struct hm_addr gone = world.b.addr;
     hm_transport_free(world.b.transport);
@@ -236,7 +235,7 @@ TEST(test_no_reply)
     /* The next one waits for the backoff, then fails as well. */
     send_text(&world.a, &gone, true, "there?");
     UNTIL(&world, world.a.downs == 2);
-    /* A refusal does not hide what comes from others. */
+    /* A refusal does not suppress datagrams from other peers. */
     start(&world, &world.b, &ours, NULL);
     size_t before = world.a.refusals;
     send_text(&world.a, &gone, false, "there?");
@@ -246,7 +245,7 @@ TEST(test_no_reply)
     world_fini(&world);
 }
 
-/* What ICMP says of a datagram is believed when it quotes that, and TCP is refused as well. */
+/* An ICMP error is trusted only if it quotes the datagram and a TCP connection is also refused. */
 TEST(test_refusals_need_proof)
 {
     const char *places[] = {"127.0.0.1", "[::1]"};
@@ -257,7 +256,8 @@ TEST(test_refusals_need_proof)
         start_at(&world, &world.a, &ours, places[i], NULL);
         start_at(&world, &world.b, &ours, places[i], NULL);
         const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
-        /* Forged: by one who never saw a frame; and by one who saw a frame to somebody else. */
+        /* Forged ICMP errors, from an attacker who saw no frame, or only a frame to a different
+         * peer. */
         const uint8_t guessed[HM_REFUSAL_QUOTE_BYTES] = {HM_SEAL_VERSION};
         hm_port_unreachable_handle_icmp(world.a.transport, &world.b.addr,
                                         (struct hm_bytes){guessed, 32});
@@ -272,7 +272,7 @@ TEST(test_refusals_need_proof)
         assert_int_equal(counters->unfounded, 3);
         assert_int_equal(world.a.transport->check_count, 0);
         hm_buf_fini(&seen);
-        /* A firewall rejects datagrams alone, as it looks without the socket. */
+        /* Simulates a firewall that rejects only datagrams, by closing the UDP socket. */
         int udp = world.b.transport->sockets.udp;
         int other = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
         assert_int_equal(dup2(other, udp), udp);
@@ -281,7 +281,8 @@ TEST(test_refusals_need_proof)
         UNTIL(&world, world.a.transport->check_count == 1);
         UNTIL(&world, world.a.transport->check_count == 0);
         assert_int_equal(world.a.refusals, 0);
-        /* Nobody listens for either: it is told several times, as one refusal may be all we get. */
+        /* Nothing listens on UDP or TCP. The refusal is reported several times, because only one
+         * ICMP error may arrive. */
         gone = world.b.addr;
         hm_transport_free(world.b.transport);
         world.b.transport = NULL;
@@ -310,7 +311,7 @@ TEST(test_a_peer_that_restarts)
     world_fini(&world);
 }
 
-/* It was away for long, so nobody tries often; but it speaks. */
+/* The reconnect backoff is long after a long outage, but a message from the node resets it. */
 TEST(test_a_node_that_is_reachable_again_is_not_kept_waiting)
 {
     struct world world;
@@ -334,17 +335,17 @@ TEST(test_a_node_that_is_reachable_again_is_not_kept_waiting)
     send_as_node(&world.a, node_at(&world.b), BY_STREAM, "at last");
     send_as_node(&world.b, node_at(&world.a), IN_FULL, "here");
     UNTIL(&world, world.b.payloads == 1);
-    assert_true(uv_now(&world.loop) - back < 2500); /* of 3000 or more */
+    assert_true(uv_now(&world.loop) - back < 2500); /* the backoff would be 3000 ms or more */
     world_fini(&world);
 }
 
-/* TCP repeats what was lost a second later at the earliest. */
+/* TCP retransmits a lost SYN after a second at the earliest. */
 TEST(test_a_node_that_is_reachable_again_is_connected_again)
 {
     struct world world;
-    int first; /* takes the only place */
+    int first; /* fills the listen backlog */
     world_start(&world, NULL);
-    /* A listener without room ignores who connects, as a network does that is cut. */
+    /* A listener with a full backlog ignores new connections, like a partitioned network. */
     hm_watch_set(world.b.transport->tcp, 0);
     assert_int_equal(listen(world.b.transport->sockets.tcp, 0), 0);
     (void)!hm_out_connect(world.b.transport, &world.b.addr, &first);
@@ -386,7 +387,8 @@ TEST(test_held_streams_stand)
     world_start(&world, &limits);
     hm_transport_hold(world.a.transport, &world.b.addr, true);
     UNTIL(&world, world.a.ups == 1);
-    /* One that is not held is closed; this one, which is idle for longer, is not. */
+    /* An idle stream is closed unless it is held. The held stream stays open, although it is
+     * idle longer. */
     send_text(&world.b, &world.a.addr, true, "hello");
     UNTIL(&world, world.b.downs == 1);
     assert_int_equal(world.a.downs, 0);
@@ -397,7 +399,7 @@ TEST(test_held_streams_stand)
     UNTIL(&world, world.a.ups == 2);
     hm_transport_hold(world.a.transport, &world.b.addr, false);
     UNTIL(&world, world.a.why == HM_OK);
-    /* Held for a moment only: never connected. */
+    /* A stream that is held only briefly is never connected. */
     hm_transport_hold(world.a.transport, &world.b.addr, true);
     hm_transport_hold(world.a.transport, &world.b.addr, false);
     send_text(&world.b, &world.a.addr, true, "hello");
@@ -407,7 +409,7 @@ TEST(test_held_streams_stand)
     world_fini(&world);
 }
 
-/* To hold a stream is no reason to let wait what is to be said over it. */
+/* The delay before connecting a held stream does not apply to queued messages. */
 TEST(test_a_pinned_peer_is_contacted_immediately)
 {
     struct world world;
@@ -462,7 +464,7 @@ TEST(test_shared_and_broken_datagrams)
     put(fd, hm_bytes_of_text("no frame"));
     put(fd, hm_bytes_of_text(""));
     memset(hm_buf_extend(&frame, 4000), 0, 4000);
-    put(fd, hm_buf_view(&frame)); /* longer than any of ours */
+    put(fd, hm_buf_view(&frame)); /* longer than any valid datagram */
     UNTIL(&world, counters->malformed == 3);
     assert_int_equal(counters->frames_in, 1);
     assert_int_equal(world.a.form, HM_SEAL_SHARED);
@@ -505,7 +507,7 @@ TEST(test_adopted_sockets)
     hm_sockets_close(&adopted);
     assert_true(hm_addr_parse("[::]", 0, &any));
     assert_int_equal(hm_sockets_open(&any, &opened, &error), HM_OK);
-    assert_int_equal(hm_socket_family(opened.udp), 0); /* of both: IPv4 comes there as well */
+    assert_int_equal(hm_socket_family(opened.udp), 0); /* dual-stack: it also receives IPv4 */
     hm_sockets_close(&opened);
     hm_buf_fini(&error);
 }

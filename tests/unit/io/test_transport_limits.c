@@ -1,4 +1,4 @@
-/* Strangers, and more streams, bytes and descriptors than there may be. */
+/* Tests the transport's limits on unauthenticated peers, streams, bytes and file descriptors. */
 #include "tests/unit/io/transport_world.h"
 
 TEST(test_unauthenticated_peers_on_streams)
@@ -11,16 +11,16 @@ TEST(test_unauthenticated_peers_on_streams)
     world_init(&world);
     start(&world, &world.a, &ours, &limits);
     const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
-    /* Speaks something else. */
+    /* A peer that uses a different protocol. */
     int http = unknown_peer(&world.a.addr, SOCK_STREAM);
     put(http, hm_bytes_of_text("GET / HTTP/1.1\r\nHost: x\r\n\r\n"));
     UNTIL(&world, counters->malformed == 1);
-    /* Says nothing. */
+    /* A peer that sends nothing. */
     int mute = unknown_peer(&world.a.addr, SOCK_STREAM);
     UNTIL(&world, counters->unsealed == 1);
     UNTIL(&world, is_closed(mute));
-    /* Knows the key's id, but not the key: claims a long frame, then sends one that does not open.
-     */
+    /* Peers that know the key's id but not the key. One claims a long frame, and one sends a
+     * frame that fails to decrypt. */
     int liar = unknown_peer(&world.a.addr, SOCK_STREAM);
     int thief = unknown_peer(&world.a.addr, SOCK_STREAM);
     hm_preamble_make(&ours, 0, random, preamble);
@@ -62,7 +62,8 @@ TEST(test_unproved_streams_are_limited)
     for (size_t i = 0; i < 5; i++) {
         close(fds[i]);
     }
-    /* With them gone there is room again; proved streams do not count. */
+    /* Closing those connections frees their slots. Authenticated streams do not count toward the
+     * limit. */
     while (world.a.payloads < 3) {
         size_t payloads = world.a.payloads;
         size_t downs = world.b.downs;
@@ -72,7 +73,8 @@ TEST(test_unproved_streams_are_limited)
     world_fini(&world);
 }
 
-/* With as many strangers as may be a member still gets in, in the place of one who says nothing. */
+/* At the limit of unauthenticated connections, a member can still connect, by evicting an idle
+ * connection. */
 TEST(test_unauthenticated_peers_do_not_keep_members_out)
 {
     struct world world;
@@ -103,7 +105,7 @@ TEST(test_unauthenticated_peers_do_not_keep_members_out)
     world_fini(&world);
 }
 
-/* With as many as may be another one still gets in, in the place of the idlest. */
+/* At the limit of streams, a new stream evicts the stream that has been idle longest. */
 TEST(test_the_idlest_stream_makes_space)
 {
     struct world world;
@@ -125,8 +127,7 @@ TEST(test_the_idlest_stream_makes_space)
     world_fini(&world);
 }
 
-/* A peer that asks without end has its turn as others have theirs, though each question takes long
- * to answer. */
+/* A peer that floods slow requests gets only its fair share of turns. */
 TEST(test_streams_take_turns)
 {
     struct world world;
@@ -141,7 +142,7 @@ TEST(test_streams_take_turns)
         send_text(&world.b, &world.a.addr, true, "a question");
     }
     send_text(&third, &world.a.addr, true, "mine");
-    UNTIL(&world, world.a.bytes % 10 == 4); /* the questions have 10 each */
+    UNTIL(&world, world.a.bytes % 10 == 4); /* each flood request has 10 bytes */
     assert_in_range(world.a.payloads, 3, 500);
     world.a.answer_ms = 0;
     hm_transport_free(third.transport);
@@ -202,7 +203,7 @@ TEST(test_short_unfinished_frames_alone_are_limited)
     world_fini(&world);
 }
 
-/* What frames that never end take of the memory. */
+/* Limits the memory that incomplete frames use. */
 TEST(test_unfinished_frames_are_limited)
 {
     struct world world;
@@ -212,14 +213,14 @@ TEST(test_unfinished_frames_are_limited)
     start(&world, &world.a, &ours, &limits);
     hm_transport_federate(world.a.transport, &theirs);
     const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
-    /* Another cluster has short frames. */
+    /* Frames from another cluster have a lower size limit. */
     int large = other_cluster(&world, &theirs);
     struct hm_buf size = {0};
     hm_put_u32(&size, HM_CLUSTER_FRAME_BYTES_MAX);
     put(large, hm_buf_view(&size));
     UNTIL(&world, is_closed(large));
     assert_int_equal(counters->malformed, 1);
-    /* The frame that has been arriving for longest makes room. */
+    /* The oldest incomplete frame is evicted. */
     int slow = other_cluster(&world, &theirs);
     begin_frame(&world, slow, 700000);
     assert_false(is_closed(slow));
@@ -231,7 +232,7 @@ TEST(test_unfinished_frames_are_limited)
     begin_frame(&world, next, 700000);
     UNTIL(&world, is_closed(slow));
     assert_false(is_closed(next));
-    /* So do many short ones. */
+    /* Many short frames also cause evictions. */
     close(next);
     for (size_t i = 0; i < 5; i++) {
         fds[i] = other_cluster(&world, &theirs);
@@ -248,7 +249,7 @@ TEST(test_unfinished_frames_are_limited)
     HM_EACH(fds, 5, fd) {
         close(*fd);
     }
-    /* Other clusters have some dozens of streams. */
+    /* The number of streams from other clusters is limited. */
     for (size_t i = 0; i <= HM_CLUSTER_STREAMS_MAX; i++) {
         fds[i] = other_cluster(&world, &theirs);
     }
@@ -264,7 +265,7 @@ TEST(test_unfinished_frames_are_limited)
     world_fini(&world);
 }
 
-/* Without descriptors left the listener rests, and is served again once there are some. */
+/* The listener pauses while no descriptors are left, and resumes when some are free. */
 TEST(test_out_of_descriptors)
 {
     struct world world;
@@ -291,7 +292,7 @@ TEST(test_out_of_descriptors)
     world_fini(&world);
 }
 
-/* Others name the addresses of answers, and need not read there. */
+/* Peers choose the addresses for replies, and may never read from them. */
 TEST(test_all_queues_together_have_a_limit)
 {
     HM_LOCAL(hm_buf, error);
@@ -318,7 +319,7 @@ TEST(test_all_queues_together_have_a_limit)
     world_fini(&world);
 }
 
-/* Where few files may be open, strangers do not use them up. */
+/* Unauthenticated peers cannot exhaust a low file descriptor limit. */
 TEST(test_few_descriptors)
 {
     struct world world;

@@ -1,4 +1,4 @@
-/* Which process a node's frames reach: over restarts, with clones, and under attack. */
+/* Tests which process receives a node's frames after restarts, with clones, and under attack. */
 #include "tests/unit/io/transport_world.h"
 
 static const struct hm_transport_counters *counters_of(const struct end *end)
@@ -12,7 +12,7 @@ static bool last_text_is(const struct end *end, const char *text)
            memcmp(end->last.data + HM_SEAL_WHO_BYTES, text, strlen(text)) == 0;
 }
 
-/* Nodes a and b, after a has sent b one datagram. */
+/* Starts nodes a and b, and sends one datagram from a to b. */
 static void begin(struct world *world, const struct hm_transport_limits *limits)
 {
     world_start(world, limits);
@@ -100,7 +100,8 @@ TEST(test_a_recording_is_refused_before_and_after_a_restart)
     inject(&world.b, &recorded);
     UNTIL(&world, counters_of(&world.b)->astray == 1);
     assert_int_equal(world.b.datagrams, 0);
-    /* This frame names the process that has ended. It is answered, and sent again. */
+    /* This frame is addressed to the old process. The new process replies, and the frame is
+     * resent. */
     send_as_node(&world.a, node_at(&world.b), IN_FULL, "now");
     UNTIL(&world, last_text_is(&world.b, "now"));
     world_fini(&world);
@@ -128,7 +129,7 @@ TEST(test_a_brief_frame_is_not_lost_once_the_restarted_peer_was_seen)
     world_fini(&world);
 }
 
-/* The answer that b gives an attacker who sends a hello in a's name. */
+/* Captures b's reply to a hello that an attacker sends under a's identity. */
 static void obtain_answer(struct world *world, uint64_t named_salt, struct hm_buf *out)
 {
     struct hm_peer_frame question = {

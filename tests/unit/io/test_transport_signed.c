@@ -1,5 +1,5 @@
-/* Signed streams, and what an intruder with the cluster key can do to their handshake. He is
- * written here with blocking sockets. */
+/* Tests signed streams, including attacks on the handshake by an attacker who has the cluster
+ * key. The attacker is implemented with blocking sockets. */
 #include "tests/unit/io/transport_world.h"
 
 #include <netinet/in.h>
@@ -8,7 +8,7 @@
 #define FLOOD   1000u
 #define TURN_US 50000u
 
-/* A node, or the intruder. */
+/* The identity of a node or of the attacker. */
 struct party {
     struct hm_node_key key;
     struct hm_id id;
@@ -37,13 +37,14 @@ static const struct hm_transport_counters *counters_of(const struct end *end)
     return hm_transport_counters(end->transport);
 }
 
-/* A payload: all begin with the id of their sender. */
+/* Returns a payload for `party`. Every payload starts with its sender's id. */
 static struct hm_bytes word_of(const struct party *party)
 {
     return (struct hm_bytes){party->id.bytes, sizeof party->id.bytes};
 }
 
-/* Turns the loop without waiting, since what is awaited comes to a socket outside it. */
+/* Reads `size` bytes from a socket outside the loop, running the loop without blocking
+ * meanwhile. */
 static void take(struct world *world, int fd, uint8_t *into, size_t size)
 {
     while (recv(fd, into, size, MSG_DONTWAIT | MSG_PEEK) != (ssize_t)size) {
@@ -63,7 +64,7 @@ static void put_frame(int fd, struct hm_stream_seal *seal, struct hm_bytes paylo
     put(fd, hm_buf_view(&frame));
 }
 
-/* ---- the intruder connects to Bob ---- */
+/* ---- the attacker connects to Bob ---- */
 
 struct call {
     int fd;
@@ -111,9 +112,9 @@ static void open_call(struct world *world, struct call *call, const struct party
     make_hello(call, party);
 }
 
-/* ---- Alice connects to the intruder ---- */
+/* ---- Alice connects to the attacker ---- */
 
-/* Returns her connection, and her preamble. */
+/* Returns Alice's connection, and stores her preamble. */
 static int lure(struct world *world, uint8_t preamble[HM_PREAMBLE_BYTES])
 {
     struct sockaddr_storage name = {0};
@@ -135,7 +136,7 @@ static int lure(struct world *world, uint8_t preamble[HM_PREAMBLE_BYTES])
     return fd;
 }
 
-/* Believes Bob's id only with Bob's key. */
+/* Accepts Bob's id only together with Bob's key. */
 static enum hm_status knows_bob(void *, const struct hm_id *id, const struct hm_id *key_id,
                                 struct hm_bytes)
 {
@@ -165,7 +166,7 @@ static enum hm_status knows_better(void *, const struct hm_id *, const struct hm
     return HM_UNSEALED;
 }
 
-/* Anybody is believed under the id of a joiner, which may become a control node. */
+/* Any key is accepted for the id of a joining node, which may later become a control node. */
 TEST(test_each_payload_of_a_stream_is_judged)
 {
     struct world world;
@@ -221,8 +222,8 @@ TEST(test_a_hello_is_not_forged_or_repeated)
     world_fini(&world);
 }
 
-/* The intruder seals a greeting in Bob's name, and adds a proof that Bob has given him, or his own.
- */
+/* The attacker seals a greeting with Bob's id, and attaches either a proof recorded from Bob or
+ * the attacker's own proof. */
 TEST(test_a_greeting_is_not_forged_or_repeated)
 {
     struct world world;
@@ -251,8 +252,8 @@ TEST(test_a_greeting_is_not_forged_or_repeated)
     world_fini(&world);
 }
 
-/* The intruder passes the whole handshake on, and then goes on in Alice's name: with the seal that
- * he knows, or with that seal from its beginning. */
+/* The attacker relays the whole handshake and then impersonates Alice, using the known seal with
+ * either its current or its initial counter. */
 TEST(test_a_relayed_handshake_cannot_continue)
 {
     struct world world;
@@ -310,7 +311,7 @@ TEST(test_a_node_that_strips_the_mark_gets_no_signer)
     world_fini(&world);
 }
 
-/* Of this thread, so that other processes do not count. */
+/* Returns this thread's CPU time in microseconds, which other processes do not affect. */
 static uint64_t cpu_us(void)
 {
     struct timespec time;
@@ -318,7 +319,7 @@ static uint64_t cpu_us(void)
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
 }
 
-/* All first frames are there at the same moment. */
+/* The first frames of all connections arrive at the same time. */
 TEST(test_a_flood_of_handshakes_takes_many_turns)
 {
     static struct call calls[FLOOD];
@@ -359,7 +360,7 @@ static bool knows_alice(void *, const struct hm_id *, const struct hm_id *key_id
     return hm_id_equal(key_id, &alice.key.id);
 }
 
-/* The intruder has one key that is known, or as a stranger another key for each stream. */
+/* The attacker uses either one known key, or a new unknown key for each stream. */
 TEST(test_many_streams_get_the_time_of_one)
 {
     struct call calls[60];
@@ -380,7 +381,7 @@ TEST(test_many_streams_get_the_time_of_one)
             put_frame(call->fd, &call->next, word_of(&intruder));
         }
         UNTIL(&world, world.b.payloads > 1);
-        HM_LOCAL(hm_buf, longer); /* by one byte, which tells it from his */
+        HM_LOCAL(hm_buf, longer); /* one byte longer than the attacker's payloads */
         hm_buf_set(&longer, word_of(&alice));
         hm_put_u8(&longer, 0);
         send_bytes(world.a.transport, &world.b.addr, true, hm_buf_view(&longer));

@@ -1,4 +1,5 @@
-/* Simulated network, clock and hosts with libhivemind, in one process; every run is the same. */
+/* A deterministic simulation of a network, a clock and hosts that use libhivemind, in one
+ * process. */
 #pragma once
 
 #include "core/base/memory.h"

@@ -1,5 +1,5 @@
-/* libhivemind with a simulated network and clock: several participants in one process; every run is
- * the same. */
+/* Tests libhivemind with several participants in one process. The network and the clock are
+ * simulated, so every run is deterministic. */
 #include "tests/unit/log/embed_world.h"
 
 #include <stdlib.h>
@@ -52,7 +52,7 @@ TEST(test_what_is_wrong_is_named)
     struct hivemind_server_config config = {.id = world_peer(0).id, .address = "nowhere"};
     assert_int_equal(hivemind_server_new(&config, &server, error, sizeof error), HM_BAD_ARGUMENT);
     assert_non_null(strstr(error, "nowhere"));
-    config.address = "127.0.0.1"; /* no port is not any port */
+    config.address = "127.0.0.1"; /* a missing port does not mean any port */
     assert_int_equal(hivemind_server_new(&config, &server, error, sizeof error), HM_BAD_ARGUMENT);
     assert_non_null(strstr(error, "IP:PORT"));
     config.address = "127.0.0.1:0";
@@ -71,7 +71,7 @@ TEST(test_what_is_wrong_is_named)
     log = (struct hivemind_log_config){.name = "list", .machine = world_machine};
     assert_int_equal(hivemind_open(host->server, &log, peers, 1, &host->logs[0]), HM_OK);
     assert_int_equal(hivemind_open(host->server, &log, peers, 1, &out), HM_EXISTS);
-    /* It would found a log that it is not in. */
+    /* The server would bootstrap a log that it is not a member of. */
     assert_int_equal(hivemind_start(host->server), HM_BAD_ARGUMENT);
     assert_non_null(strstr(hivemind_error(host->server), "list"));
     peers[0] = world_peer(0);
@@ -89,7 +89,7 @@ TEST(test_any_participant_submits)
     for (int i = 0; i < 3; i++) {
         world.hosts[i]->lists[0].refuses_x = true;
     }
-    world_submit(world.hosts[0], 0, "a"); /* nobody leads yet */
+    world_submit(world.hosts[0], 0, "a"); /* there is no leader yet */
     WAIT(&world, world.hosts[0]->outcome_count == 1);
     struct host *follower = world_follower(&world);
     size_t before = follower->outcome_count;
@@ -102,7 +102,7 @@ TEST(test_any_participant_submits)
     assert_int_equal(follower->outcomes[before + 1].status, HM_CONFLICT);
     assert_int_equal(follower->outcomes[before + 1].index, 3);
     assert_int_equal(follower->outcomes[before + 2].index, 4);
-    /* Whoever is answered has it. */
+    /* A host has applied an entry by the time it receives the reply. */
     assert_string_equal(world_text(follower, 0), "a b c ");
     WAIT(&world, world_all_have(&world, 0, 4));
     for (int i = 0; i < 3; i++) {
@@ -121,7 +121,7 @@ TEST(test_any_participant_submits)
     world_end(&world);
 }
 
-/* Every entry is in the log once, whatever leaders and frames get lost meanwhile. */
+/* Every entry is in the log exactly once, despite lost leaders and frames. */
 TEST(test_nothing_is_lost_or_doubled)
 {
     struct world world;
@@ -187,7 +187,7 @@ TEST(test_a_session_makes_a_request_once)
     assert_int_equal(hivemind_submit_once(a->logs[0], session, 1, "one", 3, world_done, a), HM_OK);
     assert_int_equal(hivemind_submit_once(a->logs[0], session, 2, "two", 3, world_done, a), HM_OK);
     WAIT(&world, a->outcome_count == 2);
-    /* As after a restart, and from elsewhere. */
+    /* Resubmits from a different host, as after a restart. */
     assert_int_equal(hivemind_submit_once(b->logs[0], session, 2, "two", 3, world_done, b), HM_OK);
     WAIT(&world, b->outcome_count == 1);
     assert_int_equal(b->outcomes[0].status, HM_OK);
@@ -199,7 +199,7 @@ TEST(test_a_session_makes_a_request_once)
     world_end(&world);
 }
 
-/* Both askers of one request are answered, wherever they ask. */
+/* Both submissions of the same request get a reply, on the leader and on a follower. */
 TEST(test_a_request_is_sent_twice_concurrently)
 {
     struct world world;
@@ -223,7 +223,7 @@ TEST(test_a_request_is_sent_twice_concurrently)
     world_end(&world);
 }
 
-/* An answer whose entry is not here yet: there is nothing to do until it comes. */
+/* A reply arrives before its entry. The node stays idle until the entry arrives. */
 TEST(test_a_node_that_waits_for_its_copy_rests)
 {
     struct world world;
@@ -294,7 +294,7 @@ TEST(test_pull_and_push_agree)
     world_end(&world);
 }
 
-/* What was read stays where it is until the next step, also when the log is shortened. */
+/* Entries that were read stay valid until the next step, even if the log is compacted. */
 TEST(test_what_was_read_outlives_a_snapshot)
 {
     struct world world;
@@ -321,7 +321,7 @@ TEST(test_what_was_read_outlives_a_snapshot)
             assert_memory_equal(entries[i].data, text, sizeof text);
         }
     }
-    /* Then it is shortened. */
+    /* Afterward, the log is compacted. */
     WAIT(&world, hm_raft_snapshot_index(host->logs[0]->raft) >= 120);
     world_end(&world);
 }
@@ -364,7 +364,7 @@ TEST(test_a_barrier_sees_what_was_committed)
     assert_int_equal(follower->outcomes[0].status, HM_OK);
     assert_int_equal(follower->outcomes[0].index, 1);
     assert_string_equal(world_text(follower, 0), "seen ");
-    /* Whoever lacks what was committed waits for it. */
+    /* A barrier on a lagging follower waits for the committed entries. */
     follower->late = true;
     submit_and_wait(&world, leader, "late");
     assert_int_equal(hivemind_barrier(follower->logs[0], world_done, follower), HM_OK);
@@ -434,7 +434,7 @@ TEST(test_members_come_from_a_snapshot_and_go)
     WAIT(&world, world_state(joiner, 0).index == 1);
     assert_string_equal(world_text(joiner, 0), "old ");
     assert_int_equal(world_state(joiner, 0).role, HIVEMIND_UNJOINED);
-    /* It asks for itself, and what it submits before it is in reaches the log too. */
+    /* The joiner adds itself, and entries that it submits before it joins also reach the log. */
     struct hivemind_peer peer = world_peer(3);
     world_submit(joiner, 0, "early");
     WAIT(&world, joiner->outcome_count == 1);
@@ -444,12 +444,12 @@ TEST(test_members_come_from_a_snapshot_and_go)
     assert_int_equal(joiner->outcomes[1].status, HM_OK);
     WAIT(&world, voters_of(joiner) == 4 && world_state(joiner, 0).role == HIVEMIND_FOLLOWER);
     assert_string_equal(world_text(joiner, 0), "old newer early ");
-    /* Asked again, it is so already. */
+    /* Adding the peer again succeeds without a change. */
     assert_int_equal(hivemind_add(joiner->logs[0], &peer, world_done, joiner), HM_OK);
     WAIT(&world, joiner->outcome_count == 3);
     assert_int_equal(joiner->outcomes[2].status, HM_OK);
 
-    /* The leader goes by itself; another leads, and the log goes on. */
+    /* The leader removes itself. A new leader is elected, and the log keeps working. */
     struct host *leader = world_leader(&world, 0);
     size_t before = leader->outcome_count;
     assert_int_equal(
@@ -489,7 +489,7 @@ TEST(test_leadership_is_handed_over)
     world_end(&world);
 }
 
-/* A participant that is behind what the others keep gets a snapshot, and a watch a gap. */
+/* A participant that lags behind the retained entries gets a snapshot, and its watch sees a gap. */
 TEST(test_an_offline_node_catches_up)
 {
     struct world world = {.now = 1000000};
@@ -528,7 +528,7 @@ TEST(test_an_offline_node_catches_up)
     world_end(&world);
 }
 
-/* Submits the next from within the answer to the last; a step within a step is refused. */
+/* Submits the next entry from within the previous entry's callback. A nested step is rejected. */
 static void on_chained(void *context, const struct hivemind_outcome *outcome)
 {
     struct host *host = context;
@@ -542,7 +542,7 @@ static void on_chained(void *context, const struct hivemind_outcome *outcome)
     }
 }
 
-/* The number of the watch is in the place of what was pushed last. */
+/* The watch's number is stored in the field for the last pushed entry. */
 static void on_once(void *context, const struct hivemind_entry *entry)
 {
     struct host *host = context;
@@ -553,8 +553,8 @@ static void on_once(void *context, const struct hivemind_entry *entry)
     host->pushed = 2;
 }
 
-/* As after a directory of the first hour was put back: the leader knows more of this server than it
- * does itself. */
+/* As after restoring a very old data directory, the leader remembers more about this server than
+ * the server does. */
 TEST(test_a_rolled_back_node_catches_up_and_is_notified)
 {
     struct world world;
@@ -608,7 +608,7 @@ static void write_and_ask(void *context, struct hivemind_writer *writer)
     hivemind_write(writer, "s", 1);
 }
 
-/* Between two states there is none to write. */
+/* A state machine cannot be snapshotted in the middle of applying an entry. */
 TEST(test_a_machine_at_work_has_no_snapshot)
 {
     struct world world = {.now = 1000000};
@@ -628,7 +628,7 @@ TEST(test_a_machine_at_work_has_no_snapshot)
     world_end(&world);
 }
 
-/* Others are elected after 300 ms of silence at the soonest. */
+/* A normal election would take at least 300 ms. */
 TEST(test_a_new_log_soon_has_a_leader)
 {
     struct world world;
@@ -643,7 +643,7 @@ TEST(test_logs_do_not_mix)
 {
     struct world world;
     world_start(&world, 3);
-    for (int i = 0; i < 3; i++) { /* the second one while the first runs */
+    for (int i = 0; i < 3; i++) { /* open a second log while the first runs */
         world_open(world.hosts[i], 1, (struct hivemind_log_config){0}, 3);
     }
     WAIT(&world, world_leader(&world, 0) && world_leader(&world, 1));
@@ -660,10 +660,10 @@ TEST(test_logs_do_not_mix)
     world_end(&world);
 }
 
-/* ---- out of a log ---- */
+/* ---- removal from a log ---- */
 
-/* What it has not heard the end of, it submits again when it is in again: one entry all the same.
- */
+/* After rejoining, the node resubmits requests whose outcome it missed. Each request still
+ * creates only one entry. */
 TEST(test_a_node_that_was_removed_comes_again)
 {
     struct world world;
@@ -678,7 +678,7 @@ TEST(test_a_node_that_was_removed_comes_again)
     assert_int_equal(hivemind_remove(host->logs[0], self.id, world_done, host), HM_OK);
     WAIT(&world, world_state(host, 0).role == HIVEMIND_REMOVED && host->outcome_count == 1);
     hm_ms since = world.now;
-    WAIT(&world, world.now >= since + 100); /* the leader hears that it knows */
+    WAIT(&world, world.now >= since + 100); /* let the leader receive the ack */
     submit_and_wait(&world, leader, "meanwhile");
     assert_string_equal(world_text(host, 0), "paid ");
 
@@ -702,7 +702,7 @@ static void give(struct world *world, int to, struct hm_bytes bytes)
     world->frames[world->frame_count++] = (struct frame){to, hm_bytes_copy(bytes)};
 }
 
-/* A message of any kind of the table, in a frame that is nearly right. */
+/* Sends a random message in an almost valid frame. */
 static void give_message(struct world *world, int to, struct hm_random *random)
 {
     struct hm_arena arena = {0};
@@ -732,7 +732,7 @@ static void give_message(struct world *world, int to, struct hm_random *random)
     hm_arena_fini(&arena);
 }
 
-/* A question of `from` to host 0 that is right but for one thing. */
+/* Sends host 0 a request with exactly one defect, which `wrong` selects. */
 static void give_question(struct world *world, int wrong)
 {
     struct hm_buf bytes = {0};
@@ -789,14 +789,14 @@ TEST(test_hostile_frames_change_nothing)
     world_end(&world);
 }
 
-/* From one who has the key: nothing that falls over, whatever it says. */
+/* No message from a peer that has the key may crash the server. */
 TEST(test_no_message_of_an_unauthenticated_peer_ends_it)
 {
     struct world world;
     struct hm_random random;
     hm_random_init(&random, 4);
     world_start(&world, 3);
-    world.strangers = true; /* a voter of the random messages */
+    world.strangers = true; /* random messages may add a voter */
     WAIT(&world, world_leader(&world, 0) != NULL);
     for (int i = 0; i < 3000; i++) {
         give_message(&world, i % 3, &random);

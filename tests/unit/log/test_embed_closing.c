@@ -1,4 +1,4 @@
-/* libhivemind: logs that are closed, opened again and forgotten while their server runs; and a
+/* Tests closing, reopening and forgetting libhivemind logs while their server runs. Also tests a
  * server with real sockets, files and time. */
 #include "tests/unit/log/embed_world.h"
 
@@ -14,7 +14,7 @@ static void close_log(struct host *host, int log)
     host->logs[log] = NULL;
 }
 
-/* With another memory. */
+/* Reopens the log with an empty state machine. */
 static void open_again(struct host *host, int log)
 {
     hm_buf_fini(&host->lists[log].text);
@@ -36,7 +36,7 @@ TEST(test_a_log_is_forgotten_without_the_others)
     assert_non_null(strstr(hivemind_error(host->server), "list"));
     assert_int_equal(hivemind_remove(host->logs[0], self, world_done, host), HM_OK);
     WAIT(&world, world_state(host, 0).role == HIVEMIND_REMOVED);
-    /* Out it is out, closed and opened again too. */
+    /* A removed node stays removed after the log is closed and reopened. */
     close_log(host, 0);
     open_again(host, 0);
     assert_int_equal(world_state(host, 0).role, HIVEMIND_UNJOINED);
@@ -48,7 +48,7 @@ TEST(test_a_log_is_forgotten_without_the_others)
     submit_and_wait(&world, leader, "goes on");
     WAIT(&world, world_all_have(&world, 1, 1));
     assert_string_equal(world_text(host, 1), "owed ");
-    /* From the beginning, with another memory. */
+    /* Rejoin from scratch, with an empty state machine. */
     host->lists[0] = (struct list){0};
     world_open(host, 0, (struct hivemind_log_config){.joins = true}, 3);
     struct hivemind_peer peer = world_peer(host->number);
@@ -76,7 +76,7 @@ TEST(test_a_member_is_closed_and_opened_again)
             open_again(leader, 0);
             close_log(leader, 0);
         }
-        /* The others elect, and the other log does not notice. */
+        /* The other hosts elect a leader, and the second log is unaffected. */
         WAIT(&world, world_leader(&world, 0) != NULL);
         submit_and_wait(&world, world_leader(&world, 0), "b");
         world_submit(leader, 1, "other");
@@ -87,13 +87,13 @@ TEST(test_a_member_is_closed_and_opened_again)
         WAIT(&world, world_all_have(&world, 0, count) && world_state(leader, 0).ready);
         assert_string_equal(world_text(leader, 0), world_text(world_follower(&world), 0));
         assert_int_equal(world_state(leader, 0).refused, 0);
-        /* It reads and writes like any other. */
+        /* The reopened log reads and writes normally. */
         submit_and_wait(&world, leader, "c");
         count++;
     }
     WAIT(&world, world_all_have(&world, 0, count) && world_all_have(&world, 1, 6));
 
-    /* Who is closed counts as one that is down. */
+    /* A closed participant counts as down. */
     close_log(world.hosts[0], 0);
     close_log(world.hosts[1], 0);
     size_t before = world.hosts[2]->outcome_count;
@@ -108,7 +108,7 @@ TEST(test_a_member_is_closed_and_opened_again)
     world_end(&world);
 }
 
-/* The leader's answer to who was there before is not one to who is there now. */
+/* The leader's reply to a call from before the close must not complete a new call. */
 TEST(test_an_old_answer_is_not_for_a_new_call)
 {
     struct world world;
@@ -119,7 +119,7 @@ TEST(test_an_old_answer_is_not_for_a_new_call)
     struct host *third = world.hosts[3 - host->number - leader->number];
     submit_and_wait(&world, leader, "a");
     WAIT(&world, world_all_have(&world, 0, 1));
-    third->cut = true; /* nothing is committed without the one that is closed */
+    third->cut = true; /* a commit now needs the closed participant */
     world_submit(host, 0, "b");
     assert_int_equal(hivemind_step(host->server), HM_OK);
     assert_int_equal(hivemind_step(leader->server), HM_OK);
@@ -142,7 +142,7 @@ static enum hm_status refuse(void *context, const void *data, size_t size)
     return HM_BAD_BYTES;
 }
 
-/* What its machine has not understood cannot be kept: it is not closed as if it could. */
+/* A log whose state machine has failed cannot be saved, so closing it fails. */
 TEST(test_what_is_broken_stays_open)
 {
     struct world world;
@@ -171,7 +171,7 @@ TEST(test_what_is_broken_stays_open)
     world_end(&world);
 }
 
-/* Its machine does not take back what it was. */
+/* Breaks the log by making its state machine reject its own snapshot. */
 static void break_log(struct world *world, struct host *host)
 {
     struct hivemind_log_config config = {
@@ -203,7 +203,7 @@ TEST(test_what_is_broken_does_not_stay_leader)
     world_end(&world);
 }
 
-/* Where nobody else can lead, no read is answered with what the machine was. */
+/* Even if no other node can become leader, a broken log must not serve reads from its old state. */
 TEST(test_what_is_broken_answers_no_read)
 {
     struct world world;
@@ -221,7 +221,7 @@ TEST(test_what_is_broken_answers_no_read)
 
 /* ---- sockets, by the descriptor alone ---- */
 
-/* Waits for the descriptor and steps, until somebody is told something. */
+/* Polls and steps the server until `*count` reaches `wanted`. Returns the number of steps. */
 static size_t serve_until(struct hivemind_server *server, const size_t *count, size_t wanted)
 {
     size_t steps = 0;
@@ -241,8 +241,7 @@ static void open_alone(struct host *host, int log, const struct hivemind_peer *s
                      HM_OK);
 }
 
-/* A server with a new directory of its own: `directory` is mkdtemp's template and becomes its name.
- */
+/* Creates a server in a new directory. `directory` is a mkdtemp template, and receives the name. */
 static struct hivemind_server_config begin(struct host *host, char *directory)
 {
     static const uint8_t key[32] = {1};
@@ -281,7 +280,7 @@ TEST(test_the_descriptor_is_enough)
         world_submit(&host, i % 2, i % 2 ? "odd" : "even");
         steps += serve_until(host.server, &host.outcome_count, (size_t)i + 2);
     }
-    assert_true(steps < 2000); /* it waits, it does not spin */
+    assert_true(steps < 2000); /* it blocks instead of spinning */
     assert_int_equal(hivemind_server_free(host.server), HM_OK);
 
     /* Both logs are found again, also the one that is opened later. */
@@ -307,7 +306,7 @@ TEST(test_the_descriptor_is_enough)
     end(&host, directory);
 }
 
-/* The directory forgets the log, and only that one. */
+/* Only the forgotten log is removed from the directory. */
 TEST(test_what_is_forgotten_is_not_kept)
 {
     struct host host = {0};
@@ -317,14 +316,14 @@ TEST(test_what_is_forgotten_is_not_kept)
     struct hivemind_peer self = {hivemind_id_of("a"), hivemind_server_address(host.server)};
     open_alone(&host, 0, &self);
     open_alone(&host, 1, &self);
-    assert_int_equal(hivemind_close(host.logs[0]), HM_OK); /* not begun */
+    assert_int_equal(hivemind_close(host.logs[0]), HM_OK); /* before the server has started */
     open_alone(&host, 0, &self);
     assert_int_equal(hivemind_start(host.server), HM_OK);
     for (int i = 0; i < 2; i++) {
         world_submit(&host, i, "kept");
         serve_until(host.server, &host.outcome_count, (size_t)i + 1);
     }
-    /* A log of one ends with its only member. */
+    /* A single-member log is deleted with its only member. */
     struct hivemind_log_config again = {.name = "list", .machine = world_machine};
     assert_int_equal(hivemind_forget(host.logs[0]), HM_OK);
     assert_int_equal(hivemind_open(host.server, &again, &self, 1, &host.logs[0]), HM_CONFLICT);
@@ -346,8 +345,8 @@ TEST(test_what_is_forgotten_is_not_kept)
     end(&host, directory);
 }
 
-/* Closed with all that is on its way to the disk, time and again: what was answered stays, and
- * nothing comes twice. */
+/* Repeatedly closes the log with disk writes in flight. Acknowledged entries must survive, and
+ * no entry may be duplicated. */
 TEST(test_what_is_closed_is_kept)
 {
     struct host host = {0};
@@ -364,7 +363,7 @@ TEST(test_what_is_closed_is_kept)
         const void *data;
         size_t size;
         snprintf(text, sizeof text, "%d", i);
-        for (int steps = 0; steps < i % 5; steps++) { /* it leads, or not yet, or again */
+        for (int steps = 0; steps < i % 5; steps++) { /* vary the election state */
             assert_int_equal(hivemind_step(host.server), HM_OK);
         }
         assert_int_equal(hivemind_submit_once(host.logs[0], session, (uint64_t)i, text,
@@ -391,7 +390,7 @@ TEST(test_what_is_closed_is_kept)
     serve_until(host.server, &host.outcome_count, host.outcome_count + 1);
     assert_int_equal(hivemind_server_free(host.server), HM_OK);
 
-    /* Closed it outlives the server, and one that does not open it. */
+    /* A closed log survives a server restart, even through a server that never opens it. */
     for (int start = 0; start < 2; start++) {
         hm_buf_clear(&host.lists[0].text);
         host.lists[0].applied = 0;
@@ -411,7 +410,7 @@ TEST(test_what_is_closed_is_kept)
     end(&host, directory);
 }
 
-/* The state of a closed log is on the disk alone: where it cannot be read, the log stays closed. */
+/* A closed log's state exists only on disk. If it is unreadable, the log stays closed. */
 TEST(test_what_is_closed_is_not_in_memory)
 {
     struct host host = {0};
@@ -447,7 +446,7 @@ TEST(test_what_is_closed_is_not_in_memory)
     end(&host, directory);
 }
 
-/* Nothing comes but time, and time is in the descriptor. */
+/* With no network traffic, timers alone make the descriptor readable. */
 TEST(test_time_is_in_the_descriptor)
 {
     static const uint8_t key[32] = {1};

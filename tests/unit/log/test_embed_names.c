@@ -1,4 +1,4 @@
-/* The registry of names in libhivemind: three programs, and one that joins later. */
+/* Tests the name registry of libhivemind with three programs, and a fourth that joins later. */
 #include "core/include/hivemind/names.h"
 #include "tests/unit/log/embed_world.h"
 
@@ -7,7 +7,7 @@
 struct heard {
     int count;
     enum hm_status status;
-    char owner[HIVEMIND_NAME_BYTES_MAX + 1]; /* empty: nobody */
+    char owner[HIVEMIND_NAME_BYTES_MAX + 1]; /* empty: no owner */
     uint64_t index;
     char reason[256];
 };
@@ -107,7 +107,7 @@ TEST(test_a_name_has_one_owner)
     start(&world, names);
     expect(take(&world, names[0], "printer", "alice"), HM_OK, "alice", 1);
     expect(take(&world, names[1], "printer", "bob"), HM_NAME_TAKEN, "alice", 1);
-    expect(take(&world, names[2], "printer", "alice"), HM_OK, "alice", 1); /* since long */
+    expect(take(&world, names[2], "printer", "alice"), HM_OK, "alice", 1); /* already hers */
     expect(check(&world, names[2], "printer"), HM_OK, "alice", 1);
     expect(check(&world, names[1], "scanner"), HM_NOT_FOUND, "", 0);
     expect(release(&world, names[1], "printer", "bob"), HM_DENIED, "alice", 1);
@@ -116,14 +116,15 @@ TEST(test_a_name_has_one_owner)
     expect(check(&world, names[0], "q"), HM_OK, "bob", 6);
     assert_string_equal(list(names[0], "p"), "printer=alice pz=bob ");
     assert_string_equal(list(names[0], "q"), "q=bob ");
-    assert_string_equal(list(names[0], NULL), "printer=alice pz=bob "); /* it had enough */
+    /* The callback stopped early. */
+    assert_string_equal(list(names[0], NULL), "printer=alice pz=bob ");
     expect(release(&world, names[2], "printer", "alice"), HM_OK, "", 0);
     expect(release(&world, names[2], "printer", "alice"), HM_NOT_FOUND, "", 0);
     expect(take(&world, names[1], "printer", "bob"), HM_OK, "bob", 9);
     world_end(&world);
 }
 
-/* Of those who ask at once one is told yes, and all are told the same. */
+/* Exactly one of the concurrent registrations succeeds, and all report the same owner. */
 TEST(test_at_once_one_gets_it)
 {
     struct world world;
@@ -172,7 +173,7 @@ TEST(test_what_is_no_name_is_refused)
     longest[HIVEMIND_NAME_BYTES_MAX] = '\0';
     expect(take(&world, names[0], longest, longest), HM_OK, longest, 1);
     expect(take(&world, names[1], longest, "o"), HM_NAME_TAKEN, longest, 1);
-    /* What else is put on that log is refused. */
+    /* Other entries in the registry's log are rejected. */
     struct hivemind_participant *log = hivemind_names_participant(names[0]);
     struct host *host = world.hosts[0];
     assert_int_equal(hivemind_submit(log, "x", 1, world_done, host), HM_OK);
@@ -203,7 +204,7 @@ TEST(test_a_node_that_comes_later_has_the_names)
     assert_int_equal(hivemind_add(log, &self, NULL, NULL), HM_OK);
     expect(take(&world, joined, "b", "y"), HM_OK, "y", 2);
     expect(check(&world, joined, "b"), HM_OK, "y", 2);
-    /* Calls that are owed an answer end with the server. */
+    /* Pending calls are dropped when the server is freed. */
     struct heard never = {0};
     assert_int_equal(hivemind_names_register(joined, "c", "y", on_done, &never), HM_OK);
     assert_int_equal(hivemind_names_check(joined, "c", on_done, &never), HM_OK);

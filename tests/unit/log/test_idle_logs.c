@@ -1,5 +1,5 @@
-/* Logs that are closed and opened again while their process runs: they lose neither entries nor
- * votes, and do not block others. */
+/* Tests logs that are closed and reopened while their process runs. They must not lose entries
+ * or votes, and must not block other logs. */
 #include "tests/unit/log/log_process.h"
 
 static void resume(struct process *process, uint32_t log)
@@ -12,8 +12,8 @@ static void resume(struct process *process, uint32_t log)
     assert_false(hm_logs_is_idle(process->logs, log));
 }
 
-/* Whatever was on its way to the disk, and however often: each entry once and in its place, now and
- * after a restart. */
+/* Regardless of which writes were in flight, each entry is applied once and in order, both now
+ * and after a restart. */
 TEST(test_a_closed_log_continues)
 {
     struct process process = {0};
@@ -22,7 +22,7 @@ TEST(test_a_closed_log_continues)
     assert_int_equal(hm_logs_resume(process.logs, process.now, &config), HM_NOT_FOUND);
     for (char text[] = "a"; *text < 'i'; ++*text) {
         assert_int_equal(propose(&process, 1, 9, (uint64_t)(*text - 'a') + 1, text, 0), HM_OK);
-        process.disk_works = *text % 4 > 1; /* else this one is lost as in a crash, or comes late */
+        process.disk_works = *text % 4 > 1; /* otherwise the write is lost or delayed */
         if (*text % 2) {
             pump(&process);
         }
@@ -39,7 +39,7 @@ TEST(test_a_closed_log_continues)
         pump(&process);
         assert_int_equal(hm_raft_role(hm_participant_raft(hm_logs_find(process.logs, 1))),
                          HM_RAFT_LEADER);
-        /* Who got no answer asks again. */
+        /* A client that got no reply retries. */
         assert_int_equal(propose(&process, 1, 9, (uint64_t)(*text - 'a') + 1, text, 0), HM_OK);
         pump(&process);
     }
@@ -50,7 +50,7 @@ TEST(test_a_closed_log_continues)
     end(&process);
 }
 
-/* It may stay closed: it holds no segment of the others, and nothing of it is lost. */
+/* A log may stay closed. It pins no journal segments, and loses no data. */
 TEST(test_a_closed_log_holds_nothing_up)
 {
     struct process process = {0};
@@ -87,11 +87,11 @@ TEST(test_a_closed_log_holds_nothing_up)
     end(&process);
 }
 
-/* Log 3 has two more voters, and this is what it tells them. */
+/* What log 3 has sent to its two other voters. */
 struct promises {
-    size_t votes;    /* yes */
-    size_t refusals; /* no */
-    uint64_t match;  /* entries that it says to have */
+    size_t votes;    /* votes granted */
+    size_t refusals; /* votes denied */
+    uint64_t match;  /* the match index that it reports */
 };
 
 static void take_promises(struct process *process, struct promises *out)
@@ -135,7 +135,7 @@ static void write_batch(struct process *process, const struct hm_journal_batch *
     hm_logs_disk_done(process->logs, process->now, HM_OK);
 }
 
-/* Opens it; returns one of the others. */
+/* Opens log 3, and returns one of its other voters. */
 static struct hm_peer open_shared_log(struct process *process)
 {
     struct hm_voter voters[] = {{.id = {{1}}, .voting = true},
@@ -150,7 +150,7 @@ static struct hm_peer open_shared_log(struct process *process)
     return (struct hm_peer){.id = voters[1].id};
 }
 
-/* Up to four entries behind `prev`: 1 is of term 1, the others are of 5. */
+/* Appends up to four entries after `prev`. Entry 1 has term 1, and the others have term 5. */
 static void append_noops(struct process *process, const struct hm_peer *from, uint64_t prev,
                          uint32_t count, uint64_t commit)
 {
@@ -167,8 +167,9 @@ static void append_noops(struct process *process, const struct hm_peer *from, ui
                                         .entries_count = count}});
 }
 
-/* Closes it and opens it again at three moments: before the journal has what is promised, when it
- * waits there, and when it is on its way to the disk; that batch becomes `batch`. */
+/* Closes and reopens the log at one of three moments: before the journal has the promised data,
+ * while the data is queued, or while it is being written. In the last case, the write is stored
+ * in `batch`. */
 static bool close_and_resume(struct process *process, int moment, struct hm_journal_batch *batch)
 {
     struct promises reported;
@@ -183,7 +184,7 @@ static bool close_and_resume(struct process *process, int moment, struct hm_jour
     return is_out;
 }
 
-/* No promise leaves before all that it rests on is durable. */
+/* No vote or acknowledgement is sent before the data that it relies on is durable. */
 static void write_all(struct process *process, bool is_out, struct hm_journal_batch *batch,
                       struct promises *reported)
 {
@@ -230,7 +231,7 @@ TEST(test_a_closed_log_keeps_its_promises)
     }
 }
 
-/* A follower may have applied what its disk has not been given yet: the snapshot stands for it. */
+/* A follower may have applied entries that are not on its disk yet. The snapshot covers them. */
 TEST(test_a_closed_log_may_be_ahead_of_its_disk)
 {
     struct process process = {0};
@@ -253,7 +254,7 @@ TEST(test_a_closed_log_may_be_ahead_of_its_disk)
     end(&process);
 }
 
-/* The state of log 1 comes to log 3 as a snapshot of its leader. */
+/* Sends the state of log 1 to log 3, as a snapshot from its leader. */
 static void send_snapshot(struct process *process, const struct hm_peer *from)
 {
     struct hm_buf taken = {0};
@@ -308,13 +309,13 @@ TEST(test_a_log_is_closed_while_a_snapshot_comes)
     }
 }
 
-/* Only whoever opens it is told, and no other log suffers. */
+/* The error is reported only to the caller that opens the log, and other logs are unaffected. */
 TEST(test_what_does_not_fit_together_stays_closed)
 {
     struct process process = {.useless = 3};
     struct hm_participant_config config = {0};
     struct hm_journal_batch batch;
-    struct hm_entry entry = {.term = 7}; /* of a term that nobody had heard of */
+    struct hm_entry entry = {.term = 7}; /* a term that the log has never seen */
     struct hm_message append = {
         .kind = HM_MSG_log_append,
         .log_append = {.log = 3, .first_index = 1, .entries = &entry, .entries_count = 1}};

@@ -1,10 +1,10 @@
-/* The client of a log: the order and timing of its calls, and its sessions. */
+/* Tests the log client: the order and timing of its calls, and its sessions. */
 #include "core/log/client_calls.h"
 #include "tests/unit/test.h"
 
 #include <stdint.h>
 
-#define AGE_MS (20u * 60u * 1000u) /* of a session that is not used for new requests any more */
+#define AGE_MS (20u * 60u * 1000u) /* age at which a session gets no new requests */
 
 static struct hm_call *add_due(struct hm_calls *client, hm_ms at, hm_ms deadline)
 {
@@ -22,7 +22,8 @@ TEST(test_each_is_tried_once_a_round)
     struct hm_call *last = add_due(&client, 10, HM_NEVER);
     assert_int_equal(hm_calls_deadline(&client), 10);
     assert_null(hm_calls_output(&client, 9));
-    assert_ptr_equal(hm_calls_output(&client, 10), first); /* it stays due: not in this round */
+    /* Still due, but not returned again in this round. */
+    assert_ptr_equal(hm_calls_output(&client, 10), first);
     assert_ptr_equal(hm_calls_output(&client, 10), last);
     hm_calls_try_at(&client, last, 40);
     assert_null(hm_calls_output(&client, 10));
@@ -42,7 +43,7 @@ TEST(test_each_is_tried_once_a_round)
     hm_calls_fini(&client);
 }
 
-/* What an owner does with one call may end others, and begin some. */
+/* Handling one call may remove other calls and add new calls. */
 TEST(test_calls_come_and_go_within_a_round)
 {
     struct hm_calls client = {0};
@@ -55,7 +56,7 @@ TEST(test_calls_come_and_go_within_a_round)
     assert_int_equal(hm_calls_output(&client, 0)->id, ids[1]);
     hm_calls_try_at(&client, hm_calls_find(&client, ids[1]), 20);
     assert_int_equal(hm_calls_output(&client, 0)->id, ids[2]);
-    hm_calls_remove(&client, ids[1]); /* before it, itself, and behind it */
+    hm_calls_remove(&client, ids[1]); /* the previous, the current and the next call */
     hm_calls_remove(&client, ids[2]);
     hm_calls_remove(&client, ids[3]);
     assert_int_equal(hm_calls_output(&client, 0)->id, ids[4]);
@@ -113,7 +114,8 @@ static bool take(struct seats *seats, hm_ms now, uint64_t log_ms, struct hm_requ
                                      out);
 }
 
-/* No seq falls out of what the log remembers, in whatever order requests arrive. */
+/* No sequence number falls outside the log's deduplication window, whatever the order of
+ * arrival. */
 TEST(test_a_session_has_a_window_in_flight)
 {
     struct seats seats = {.log = hm_name_of("audit")};
@@ -122,14 +124,16 @@ TEST(test_a_session_has_a_window_in_flight)
     assert_false(take(&seats, 5, HM_NEVER, &requests[0])); /* the log's time is not known */
     assert_true(take(&seats, 5, 1000, &requests[0]));
     for (size_t i = 1; i <= HM_SESSION_WINDOW; i++) {
-        assert_true(take(&seats, 6, HM_NEVER, &requests[i])); /* it was told lately */
+        /* The log time was supplied recently. */
+        assert_true(take(&seats, 6, HM_NEVER, &requests[i]));
     }
     assert_int_equal(requests[HM_SESSION_WINDOW - 1].seq, HM_SESSION_WINDOW);
     assert_true(hm_id_equal(&requests[0].session, &requests[HM_SESSION_WINDOW - 1].session));
-    assert_int_equal(requests[HM_SESSION_WINDOW].seq, 1); /* of another session */
+    assert_int_equal(requests[HM_SESSION_WINDOW].seq, 1); /* in a new session */
     hm_client_sessions_release(&seats.sessions, 7, &requests[1], HM_OK);
     assert_true(take(&seats, 7, HM_NEVER, &requests[1]));
-    assert_int_equal(requests[1].seq, 2); /* the oldest of the first session is still under way */
+    /* The first session's oldest request is still in flight. */
+    assert_int_equal(requests[1].seq, 2);
     hm_client_sessions_release(&seats.sessions, 7, &requests[0], HM_OK);
     assert_true(take(&seats, 7, HM_NEVER, &requests[0]));
     assert_int_equal(requests[0].seq, HM_SESSION_WINDOW + 1);
@@ -161,11 +165,11 @@ TEST(test_a_session_that_the_log_forgot_is_given_up)
     assert_true(take(&seats, 6, HM_NEVER, &second));
     assert_true(hm_id_equal(&first.session, &second.session));
     hm_client_sessions_release(&seats.sessions, 7, &second, HM_SESSION_EXPIRED);
-    assert_false(take(&seats, 7, HM_NEVER, &second)); /* its time was wrong, too */
+    assert_false(take(&seats, 7, HM_NEVER, &second)); /* the cached log time is discarded too */
     assert_true(take(&seats, 7, 5000, &second));
     assert_false(hm_id_equal(&first.session, &second.session));
     hm_client_sessions_release(&seats.sessions, 8, &second, HM_OK);
-    assert_false(take(&seats, 7 + AGE_MS, HM_NEVER, &second)); /* it has grown old */
+    assert_false(take(&seats, 7 + AGE_MS, HM_NEVER, &second)); /* the session is too old */
     assert_int_equal(seats.sessions.count, 1);
     hm_client_sessions_fini(&seats.sessions);
 }

@@ -1,8 +1,8 @@
-/* Participants of logs: requests are applied once and answered, snapshots are complete, and several
- * logs share one journal. */
+/* Tests log participants: each request is applied once and gets a reply, snapshots are complete,
+ * and several logs can share one journal. */
 #include "tests/unit/log/log_process.h"
 
-#define HOUR_MS 3600000u /* so long an idle session is remembered */
+#define HOUR_MS 3600000u /* how long an idle session is remembered */
 
 /* ---- tests ---- */
 
@@ -30,7 +30,7 @@ TEST(test_what_is_in_transit_is_not_proposed_again)
     end(&process);
 }
 
-/* The answer was lost: whoever asks again hears the same, be it a refusal. */
+/* A retry after a lost reply gets the original result, even if that was a rejection. */
 TEST(test_a_retry_gets_the_original_reply)
 {
     struct process process = {.lists[0].odd_refused = true};
@@ -73,7 +73,8 @@ TEST(test_sessions_are_in_the_snapshot)
     end(&process);
 }
 
-/* One sync makes both durable, neither counts before it, and each finds its own again. */
+/* One sync makes both logs durable. Neither commits before the sync, and each recovers its own
+ * entries. */
 TEST(test_logs_share_a_journal)
 {
     struct process process = {0};
@@ -102,7 +103,8 @@ TEST(test_logs_share_a_journal)
     end(&process);
 }
 
-/* A leader without a disk gives up what it has not written, and says so; the logs come back. */
+/* A leader whose disk fails abandons its unwritten requests and reports them as failed. The logs
+ * recover afterward. */
 TEST(test_a_failed_disk_disowns_what_waits)
 {
     struct process process = {0};
@@ -130,8 +132,8 @@ TEST(test_a_failed_disk_disowns_what_waits)
     end(&process);
 }
 
-/* A voter's clock was a day ahead for a moment: the event log's time does not stand still until the
- * others are there, as what it keeps for a day would stay for two. */
+/* A voter's clock was briefly a day ahead. The log time must keep advancing instead of waiting
+ * for the clocks, or data with a one-day lifetime would stay for two days. */
 TEST(test_log_time_continues_when_it_is_ahead)
 {
     static const uint64_t noon = 1800000000000, day = 24 * 3600 * 1000;
@@ -187,7 +189,7 @@ TEST(test_log_time_never_regresses_and_forgets_idle_writers)
     apply_at(&replica, 5000 + HOUR_MS, 2, &out);
     assert_int_equal(replica.index, 2);
     assert_int_equal(replica.sessions.count, 1);
-    /* Behind the window nobody can tell any more: never applied. */
+    /* A sequence number below the window cannot be deduplicated, so it is never applied. */
     apply_at(&replica, 5000 + HOUR_MS, 70, &out);
     apply_at(&replica, 5000 + HOUR_MS, 6, &out);
     assert_int_equal(out.status, HM_SESSION_EXPIRED);
@@ -254,7 +256,7 @@ TEST(test_a_list_keeps_its_newest_and_brings_them_in_a_snapshot)
     assert_kept(&copy, 5, "five");
     assert_int_equal(append(&copy, 1000, (struct hm_id){{0}}, 0, "six").index, 6);
     assert_not_kept(&copy, 3);
-    /* By bytes, too; the newest stays whatever its size. */
+    /* The byte limit also applies, but the newest entry is retained regardless of its size. */
     hm_retained_limit(&copy.kept, (struct hm_keep){3, 7});
     assert_not_kept(&copy, 4);
     hm_retained_limit(&copy.kept, (struct hm_keep){3, 1});
@@ -278,7 +280,7 @@ TEST(test_a_retry_out_of_order_learns_its_index)
         assert_int_equal(append(&replica, 1000000, session, seq, "x").index, seq);
     }
     assert_int_equal(append(&replica, 1000000, session, 2, "x").index, 2);
-    /* No longer kept: that it is in the log is all that is known. */
+    /* The entry is no longer retained, so the retry succeeds without an index. */
     struct hm_outcome out = append(&replica, 1000000, session, 1, "x");
     assert_int_equal(out.status, HM_OK);
     assert_int_equal(out.index, 0);
@@ -286,14 +288,15 @@ TEST(test_a_retry_out_of_order_learns_its_index)
     hm_replica_fini(&replica);
 }
 
-/* Who comes back after it was forgotten is not taken for new, whatever its clock says. */
+/* A session that returns after it expired is not treated as new, regardless of its clock. */
 TEST(test_an_old_session_never_writes_again)
 {
     const uint64_t start = 100u * HOUR_MS;
     const uint64_t minute = 60000;
     struct hm_replica replica;
     hm_replica_init(&replica, &hm_list_machine, NULL);
-    for (uint64_t ahead = 0; ahead <= 10; ahead++) { /* minutes: of the writer's clock */
+    /* Minutes by which the writer's clock is ahead. */
+    for (uint64_t ahead = 0; ahead <= 10; ahead++) {
         struct hm_id session = session_of(start + ahead * minute, (uint8_t)ahead);
         assert_int_equal(append(&replica, start, session, 1, "x").status, HM_OK);
     }
@@ -307,7 +310,7 @@ TEST(test_an_old_session_never_writes_again)
             struct hm_id session = session_of(start + ahead * minute, (uint8_t)ahead);
             enum hm_status status =
                 append(&replica, start + later * minute, session, 1, "x").status;
-            /* Asking again is use: it is remembered as long as it does. */
+            /* A retry counts as use, so the session is remembered for as long as it retries. */
             assert_int_equal(status, HM_OK);
         }
     }
@@ -318,7 +321,7 @@ TEST(test_an_old_session_never_writes_again)
         assert_int_equal(append(&replica, end, session, 1, "x").status, HM_SESSION_EXPIRED);
     }
     hm_replica_fini(&replica);
-    /* The same without a word in between, at every minute. */
+    /* The same without intermediate retries, for each minute around the expiry. */
     for (uint64_t later = 59; later < 80; later++) {
         hm_replica_init(&replica, &hm_list_machine, NULL);
         struct hm_id session = session_of(start + 10 * minute, 1);
@@ -329,7 +332,7 @@ TEST(test_an_old_session_never_writes_again)
     }
 }
 
-/* 10,000 nodes that append begin one every 20 minutes, and each is remembered for an hour. */
+/* 10,000 appending nodes each start a session every 20 minutes, and each session lasts an hour. */
 TEST(test_a_large_cluster_has_sessions_enough)
 {
     struct hm_replica replica;
@@ -362,8 +365,7 @@ static size_t count_snapshots(struct process *process)
     return count;
 }
 
-/* Segments that hold only what is forgotten go, its snapshot too, and a start finds nothing of it.
- */
+/* A forgotten log's segments and snapshot are removed, and a restart finds no trace of the log. */
 TEST(test_a_forgotten_log_releases_its_space)
 {
     struct process process = {0};
@@ -407,7 +409,7 @@ TEST(test_a_forgotten_log_releases_its_space)
         pump(&process);
     }
     assert_true(hm_logs_journal_bytes(process.logs) <= 3 * 4096);
-    assert_true(process.file_count > 5); /* in reserve, until it is seen that they are not needed */
+    assert_true(process.file_count > 5); /* kept in reserve until they prove unnecessary */
     for (int i = 0; i < 3; i++) {
         hm_logs_tick(process.logs, process.now += 60000);
         pump(&process);
@@ -416,8 +418,7 @@ TEST(test_a_forgotten_log_releases_its_space)
     end(&process);
 }
 
-/* A log that a process has no use for (any more) does not keep the segments of the others; it is
- * found whole by who has. */
+/* A log that the process does not open pins no segments, and is intact when it is opened later. */
 TEST(test_a_log_without_use_holds_nothing_up)
 {
     struct process process = {0};
@@ -446,7 +447,7 @@ TEST(test_a_log_without_use_holds_nothing_up)
     end(&process);
 }
 
-/* Entries FIRST to LAST are kept, each with its own text and time. */
+/* Checks that entries `first` to `last` are retained, each with its own text and time. */
 static void assert_keeps(struct process *process, uint64_t first, uint64_t last)
 {
     char text[64];
@@ -480,8 +481,8 @@ static void restart(struct process *process)
     start(process);
 }
 
-/* More than what Raft holds back for followers that lag, and it holds no more than that: the rest
- * of what is kept is packed, and comes back from the disk. */
+/* Retains more entries than Raft keeps for lagging followers. Raft's log does not grow: the
+ * older entries are packed, and are reloaded from disk. */
 TEST(test_what_is_kept_outlives_snapshots_and_restarts)
 {
     struct process process = {.keep = {2000, 1u << 20}};
@@ -508,7 +509,7 @@ TEST(test_what_is_kept_outlives_snapshots_and_restarts)
     append_entries(&process, 5001, 5600);
     hm_participant_shorten(log);
     pump(&process);
-    assert_keeps(&process, 3601, 5600); /* packed, then places */
+    assert_keeps(&process, 3601, 5600); /* packed entries, then entries in Raft's log */
     restart(&process);
     assert_keeps(&process, 3601, 5600);
     append_entries(&process, 5601, 8000);
@@ -516,7 +517,8 @@ TEST(test_what_is_kept_outlives_snapshots_and_restarts)
     end(&process);
 }
 
-/* Log 0 has a few entries in the first segment, and would keep it and all behind it for ever. */
+/* Log 0 has a few entries in the first segment, which would otherwise pin that segment and all
+ * later segments forever. */
 TEST(test_an_idle_log_releases_the_journal)
 {
     struct process process = {.keep = {100, 1u << 20}};
@@ -535,7 +537,8 @@ TEST(test_an_idle_log_releases_the_journal)
     end(&process);
 }
 
-/* Each session in falling order moves all others in their table, and a start would do so again. */
+/* Each session that is inserted in descending order moves all others in the table, and replay at
+ * startup would repeat that work. */
 TEST(test_a_log_is_compacted_after_much_work)
 {
     struct process process = {.is_roomy = true, .keep = {100000, 1u << 20}};
@@ -554,7 +557,7 @@ TEST(test_a_log_is_compacted_after_much_work)
     end(&process);
 }
 
-/* Entries come meanwhile; they are not in it, and not lost. */
+/* Entries that arrive while a snapshot is written are not part of it, and are not lost. */
 TEST(test_a_snapshot_is_written_in_pieces)
 {
     struct process process = {.is_slow = true};
@@ -578,7 +581,7 @@ TEST(test_a_snapshot_is_written_in_pieces)
             assert_int_equal(hm_raft_snapshot_index(raft), before);
             assert_true(hm_logs_deadline(process.logs) <= process.now + 1);
             hm_logs_tick(process.logs, ++process.now);
-            hm_logs_tick(process.logs, process.now); /* none the more */
+            hm_logs_tick(process.logs, process.now); /* a second tick writes no extra piece */
         }
         assert_int_equal(hm_raft_snapshot_index(raft), index);
         assert_true(hm_participant_applied(log) > index);

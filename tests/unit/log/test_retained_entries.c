@@ -1,4 +1,4 @@
-/* The entries of a log that can still be read, compared with a list of all entries. */
+/* Tests the retained entries of a log against a list of all entries. */
 #include "core/base/memory.h"
 #include "core/base/random.h"
 #include "core/log/retained_entries.h"
@@ -12,7 +12,7 @@
 #define SESSIONS    3u
 #define DATA_MAX    (40u << 10)
 
-/* Entry i stands at Raft index 2 * i; what is below `base` is not in Raft's log any more. */
+/* Entry i has Raft index 2 * i. Entries below `base` are no longer in Raft's log. */
 struct model {
     struct hm_random random;
     struct hm_retained_entries kept;
@@ -160,7 +160,7 @@ TEST(test_what_is_packed_is_what_was_added)
     }
 }
 
-/* What many places took while Raft's log was long is given back when it is not. */
+/* The memory that the index used while Raft's log was long is released when the log shrinks. */
 TEST(test_the_index_releases_unused_memory)
 {
     struct model *model = hm_alloc(1, sizeof *model);

@@ -1,4 +1,4 @@
-/* Load balancing in nginx's workers, and how it learns from failures. */
+/* Tests load balancing in nginx workers, including how the balancer reacts to failures. */
 #include "core/base/hash.h"
 #include "ngx_hivemind/load_balancer.h"
 #include "tests/unit/nginx/ngx_table.h"
@@ -17,10 +17,10 @@ struct fixture {
     struct hm_balance balance;
     struct hm_balance_target target;
     hm_ms now;
-    unsigned choices; /* of this test, which fails after too many of them */
+    unsigned choices; /* counts choices; too many fail the test */
 };
 
-/* A worker that knows nothing. */
+/* Resets the balancer to a worker with no history. */
 static void start_anew(struct fixture *fixture, uint64_t seed)
 {
     fixture->known = (struct hm_balance_known){0};
@@ -49,7 +49,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Passing ones 10.0.0.1 .. and suspects 10.0.1.1 .. */
+/* Offers passing endpoints from 10.0.0.1 on, and suspects from 10.0.1.1 on. */
 static void offer(struct fixture *fixture, unsigned passing, unsigned suspects)
 {
     struct hm_draft draft = {0};
@@ -79,8 +79,8 @@ static void ended(struct fixture *fixture, struct hm_balance_tries *tries, enum 
     hm_balance_ended(&fixture->balance, &fixture->target, tries, end, fixture->now);
 }
 
-/* A whole request, where only those whose number is at least `alive` answer; suspects do if
- * `suspects`. Gives the tries that it took, negative when none answered. */
+/* Runs a request. Only endpoints numbered `alive` or higher respond, and suspects if `suspects`.
+ * Returns the number of tries, negated if no endpoint responded. */
 static int request(struct fixture *fixture, unsigned alive, bool suspects)
 {
     struct hm_balance_tries tries = {0};
@@ -165,7 +165,7 @@ TEST(a_dead_service_costs_a_few_connections, set_up, tear_down)
     for (int i = 0; i < 200; i++) { /* all are known to be dead after a third of them */
         assert_int_equal(-request(fixture, 200, false), HM_BALANCE_TRIES);
     }
-    /* All of them live again: one answer, and the others get requests at once. */
+    /* All endpoints recover. After one response, the others get requests immediately. */
     while (request(fixture, 0, false) < 0) {
     }
     struct hm_balance_tries tries = {0};
@@ -185,7 +185,7 @@ TEST(the_last_successful_backend_is_tried_second, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     offer(fixture, 40, 0);
-    while (request(fixture, 39, false) < 0) { /* one of 40 lives; it is found in the end */
+    while (request(fixture, 39, false) < 0) { /* the one live endpoint is found */
     }
     for (int i = 0; i < 100; i++) {
         assert_in_range(request(fixture, 39, false), 1, 2);
@@ -243,7 +243,7 @@ static bool tries_first(struct fixture *fixture, uint8_t last, enum hm_balance_e
     return chosen.addr.ip[3] == last;
 }
 
-/* Endpoints of other services may share its cell. */
+/* Endpoints of other services may share a hash cell with this endpoint. */
 TEST(failures_of_others_do_not_count, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -261,7 +261,7 @@ TEST(failures_of_others_do_not_count, set_up, tear_down)
     }
 }
 
-/* The only endpoint of service "sNUMBER". */
+/* Offers the only endpoint of service "sNUMBER". */
 static void offer_alone(struct fixture *fixture, uint32_t number)
 {
     char name[16];
@@ -275,8 +275,8 @@ static void offer_alone(struct fixture *fixture, uint32_t number)
     fixture->target.service = hm_name_of(name);
 }
 
-/* Many sites of a silent machine, and those of one that is well or has just been restarted: no
- * request to these is refused. */
+/* Many sites are on an unresponsive machine. No request may be rejected for the sites of a
+ * machine that is healthy or has just restarted. */
 TEST(silence_is_that_of_one_endpoint, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -309,7 +309,7 @@ TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
     assert_int_equal(choose(fixture, &first, &chosen), HM_OK);
     hm_balance_late(&fixture->balance, &fixture->target, &first, fixture->now);
     assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
-    assert_false(tries.probing); /* the other one */
+    assert_false(tries.probing); /* the second endpoint */
     hm_balance_late(&fixture->balance, &fixture->target, &tries, fixture->now);
     for (int second = 0; second < 5; second++) {
         struct hm_balance_tries probe = {0}, other = {0};
@@ -319,7 +319,7 @@ TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
         assert_int_equal(choose(fixture, &other, &chosen), HM_UNREACHABLE);
         fixture->now++;
     }
-    /* A machine that refuses connections lets nobody wait: each request may ask. */
+    /* A refused connection costs no waiting, so every request may try the endpoint. */
     assert_int_equal(request(fixture, 2, false), -1);
     assert_int_equal(request(fixture, 2, false), -1);
     assert_int_equal(request(fixture, 0, false), 1);
@@ -328,7 +328,7 @@ TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
     assert_false(after.probing);
 }
 
-/* nginx hands on the last answer if it knows that no other endpoint is left. */
+/* nginx passes the last response on if no other endpoint is left. */
 TEST(reports_whether_others_are_left, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -347,7 +347,7 @@ TEST(reports_whether_others_are_left, set_up, tear_down)
         assert_false(hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target,
                                          &tries, fixture->now));
     }
-    /* One that is believed dead is no other, but may be probed. */
+    /* An endpoint that is marked down is not an alternative, but may be probed. */
     struct hm_balance_tries tries = {0};
     offer(fixture, 2, 0);
     start_anew(fixture, 1);
@@ -383,8 +383,8 @@ TEST(knows_what_was_removed, set_up, tear_down)
     }
 }
 
-/* Two instances restart one after the other: the second one is down when the first one, which
- * is believed dead, has just started again. */
+/* Two instances restart in turn. The second goes down just after the first, which is still
+ * marked down, has come back. */
 TEST(a_backend_that_refused_is_retried, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -404,14 +404,14 @@ static int choices_of_first(struct fixture *fixture)
         struct hm_table_endpoint chosen;
         assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
         hits += chosen.addr.ip[3] == 0;
-        if (chosen.addr.ip[3]) { /* what the first one gets stays under way */
+        if (chosen.addr.ip[3]) { /* requests to the first endpoint stay in flight */
             ended(fixture, &tries, HM_BALANCE_ANSWERED);
         }
     }
     return hits;
 }
 
-/* Makes the first of two fail once. */
+/* Makes the first of two endpoints fail once. */
 static void fail_first(struct fixture *fixture)
 {
     struct hm_table_endpoint chosen;
@@ -430,7 +430,7 @@ static struct hm_route_key key_of_web(void)
     return key;
 }
 
-/* Makes the route of the service anew, as nginx's node does. */
+/* Rebuilds the service's route, as the nginx node does. */
 static void offer_again(struct fixture *fixture, unsigned passing, unsigned suspects)
 {
     struct hm_route before, after;
@@ -453,7 +453,7 @@ TEST(a_recovered_backend_gets_requests, set_up, tear_down)
     offer(fixture, 2, 0);
     fail_first(fixture);
     fixture->now += 1000;
-    offer_again(fixture, 2, 1); /* another one has changed */
+    offer_again(fixture, 2, 1); /* a different endpoint has changed */
     assert_int_equal(choices_of_first(fixture), 0);
     struct hm_draft draft = {0};
     draft_endpoint(&draft, "10.0.0.1:80", 1, HM_TABLE_PASSING);
@@ -466,7 +466,7 @@ TEST(a_recovered_backend_gets_requests, set_up, tear_down)
     assert_int_equal(choices_of_first(fixture), 0);
 }
 
-/* Offers two, of which the first one may not have been seen to listen. */
+/* Offers two endpoints. If `unseen`, the first was never seen listening. */
 static void offer_unseen(struct fixture *fixture, bool unseen)
 {
     struct hm_draft draft = {0};
@@ -498,7 +498,7 @@ TEST(a_backend_that_listens_late_gets_requests, set_up, tear_down)
     assert_true(choices_of_first(fixture) > 1);
 }
 
-/* Nothing answers: true if the request goes on to wait. */
+/* Refuses every try. Returns true if the request then waits. */
 static bool waits(struct fixture *fixture, struct hm_balance_tries *tries)
 {
     struct hm_table_endpoint chosen;
@@ -521,7 +521,7 @@ TEST(requests_wait_for_an_endpoint, set_up, tear_down)
     offer(fixture, 1, 0);
     fixture->target.wait_ms = 10000;
     assert_true(waits(fixture, &first) && waits(fixture, &second));
-    for (int i = 0; i < 20; i++) { /* of all that wait one finds out whether it lives */
+    for (int i = 0; i < 20; i++) { /* only one waiting request probes the endpoint */
         fixture->now += HM_BALANCE_TEST_MS;
         assert_true(wakes(fixture, &first) && !wakes(fixture, &second));
         assert_true(waits(fixture, &first) && waits(fixture, &second));
@@ -530,7 +530,7 @@ TEST(requests_wait_for_an_endpoint, set_up, tear_down)
     fixture->now += HM_BALANCE_TEST_MS;
     assert_int_equal(request(fixture, 0, false), 1);
     assert_true(wakes(fixture, &first) && wakes(fixture, &second));
-    assert_true(waits(fixture, &second)); /* lost anew */
+    assert_true(waits(fixture, &second)); /* the endpoint is down again */
     fixture->now += 10000;
     assert_true(wakes(fixture, &second) && !waits(fixture, &second));
     assert_false(waits(fixture, &other)); /* it is down, and not only for a moment */
@@ -604,8 +604,8 @@ TEST(fails_count_as_in_nginx, set_up, tear_down)
     assert_true(choices_of_first(fixture) > 1);
 }
 
-/* Requests of 10,000 that go to the first of two endpoints, while `in_flight` are always under way;
- * the first one had `stuck` before, which never end. */
+/* Returns how many of 10,000 requests go to the first of two endpoints, with `in_flight`
+ * concurrent requests. The first endpoint starts with `stuck` requests that never finish. */
 static int share_of_first(struct fixture *fixture, const uint32_t weights[2], size_t in_flight,
                           int stuck)
 {
@@ -744,11 +744,11 @@ TEST(the_score_is_of_four_figures, set_up, tear_down)
     score = score_of(fixture, 3); /* nobody has asked it */
     assert_near(score->figures[HM_RESPONSE_MS], 30, 1e-6);
     assert_near(score->figures[HM_ERRORS], 0.1, 1e-6);
-    /* An answer that goes on for long is no work. */
+    /* A long-running streamed response does not count as load. */
     hm_balance_streams(&fixture->balance, &tries);
     assert_int_equal(score_of(fixture, FAR)->busy, 0);
     ended(fixture, &tries, HM_BALANCE_ANSWERED);
-    /* Without a client nginx's own location counts. */
+    /* If the client has no location, nginx's own location is used. */
     fixture->target.router.is_located = false;
     assert_near(score_of(fixture, FAR)->figures[HM_DISTANCE_KM], 0, 0);
     assert_true(counts->wants_location && counts->wants_delays);
@@ -781,9 +781,9 @@ TEST(the_near_one_is_the_best_of_suspected_ones, set_up, tear_down)
     free(counts);
 }
 
-/* Sends a request every 10 ms for some seconds, and returns how many of 100 go to the near
- * instance, which answers after `near_ms`, the others after `far_ms`. One of `broken` fails
- * wherever it goes; 0: none; ONLY_NEAR: all at the near instance. */
+/* Sends a request every 10 ms, and returns the percentage for the near instance. It responds
+ * after `near_ms`, the others after `far_ms`. One in `broken` requests fails at any instance; 0:
+ * none; ONLY_NEAR: all at the near instance. */
 #define ONLY_NEAR UINT64_MAX
 static int share_of_near(struct fixture *fixture, struct hm_endpoint_counts *counts, hm_ms near_ms,
                          hm_ms far_ms, unsigned seconds, uint64_t broken)
@@ -865,7 +865,7 @@ TEST(a_page_that_fails_everywhere_marks_no_backend_down, set_up, tear_down)
     free(counts);
 }
 
-/* Errors come fast: where pages take long, an instance that fails must not get all visitors. */
+/* Errors are fast. If pages are slow, a failing instance must not attract all clients. */
 TEST(a_backend_that_fails_fast_attracts_no_requests, set_up, tear_down)
 {
     struct fixture *fixture = *given;

@@ -1,4 +1,4 @@
-/* Request counts of endpoints: few, many, and removed ones. */
+/* Tests per-endpoint request counters with few, many and removed endpoints. */
 #include "core/base/memory.h"
 #include "ngx_hivemind/endpoint_counts.h"
 #include "tests/unit/test.h"
@@ -23,7 +23,7 @@ static void ask(struct hm_endpoint_counts *counts, uint32_t number, hm_ms now)
                            false);
 }
 
-/* How many endpoints are told, and how many requests of all. */
+/* Returns the number of reported endpoints, and stores their total request count in `requests`. */
 static size_t reported(const struct hm_endpoint_counts *counts, uint64_t *requests)
 {
     struct hm_metrics metrics = {0};
@@ -53,11 +53,11 @@ TEST(test_many_endpoints)
     }
     size_t count = reported(counts, &requests);
     assert_true(count > HM_ENDPOINT_SLOTS / 2 && count <= HM_ENDPOINT_SLOTS + 1);
-    assert_int_equal(requests, 20000); /* none is lost */
+    assert_int_equal(requests, 20000); /* no request is lost */
     hm_free(counts);
 }
 
-/* Containers come and go: the places are for those that are asked now. */
+/* Containers come and go, so slots are reused for the endpoints that currently receive requests. */
 TEST(test_slots_are_released)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
@@ -74,7 +74,7 @@ TEST(test_slots_are_released)
     hm_free(counts);
 }
 
-/* As two workers leave it that met an endpoint at the same moment. */
+/* Two workers that first see an endpoint at the same time may each allocate a slot. */
 TEST(test_two_slots)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);

@@ -1,4 +1,4 @@
-/* From the catalog to nginx's routing table: the endpoints and their states. */
+/* Tests how nginx's routing table is built from the catalog: endpoints and their states. */
 #include "core/base/memory.h"
 #include "ngx_hivemind/route_builder.h"
 #include "ngx_hivemind/site_rules.h"
@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A view that is changed by hand, its catalog, and the table that follows. */
+/* A manually edited view, its catalog, and the routing table that is built from it. */
 struct fixture {
     struct hm_view view;
     struct hm_catalog *catalog;
@@ -57,7 +57,7 @@ static void evolve(struct fixture *fixture, const struct hm_message *body)
     hm_buf_fini(&bytes);
 }
 
-/* Joins a host at 10.0.0.NUMBER that offers one service as it is given. */
+/* Adds a host at 10.0.0.NUMBER that offers `service`. */
 static void add_host(struct fixture *fixture, uint8_t number, const char *name,
                      const struct hm_service *service)
 {
@@ -98,7 +98,7 @@ static void add_vhost(struct fixture *fixture, const char *name, const char *ser
                       body.record_changed.change.key, 0);
 }
 
-/* Brings the table up to date: the service of a virtual host. */
+/* Updates the table, and returns the route of the virtual host's service. */
 static struct hm_route follow(struct fixture *fixture, const char *vhost)
 {
     struct hm_route route, service = {0};
@@ -185,7 +185,7 @@ TEST(only_the_local_host_routes_to_a_local_network, set_up, tear_down)
     assert_int_equal(follow(fixture, "evil.example").endpoint_count, 0);
 }
 
-/* Who gets the requests for a virtual host, a bit for each host's number. */
+/* Returns the hosts that receive requests for a virtual host, as a bit mask of host numbers. */
 static unsigned hosts_of(struct fixture *fixture, const char *vhost)
 {
     struct hm_balance_known *known = hm_alloc(1, sizeof *known);
@@ -201,7 +201,7 @@ static unsigned hosts_of(struct fixture *fixture, const char *vhost)
         struct hm_balance_tries tries = {0};
         struct hm_table_endpoint chosen;
         while (hm_balance_choose(balance, &fixture->table, &target, &tries, 1, &chosen) == HM_OK) {
-            hosts |= 1u << chosen.addr.ip[3]; /* also those that others fail over to */
+            hosts |= 1u << chosen.addr.ip[3]; /* includes failover targets */
             hm_balance_ended(balance, &target, &tries, HM_BALANCE_FAILED, 1);
         }
     }
@@ -222,7 +222,7 @@ TEST(a_site_has_the_instances_that_claim_it, set_up, tear_down)
     add_host(fixture, 2, "b", &web);
     assert_int_equal(hosts_of(fixture, "a.example"), 0); /* its machine is gone */
     struct hm_name service = web.name;
-    uint32_t site = 7; /* of a request that waits while its site is given up */
+    uint32_t site = 7; /* for a request that waits while its site is removed */
     assert_int_equal(hm_balance_find_vhost(&fixture->table, HM_ROUTE_VHOST,
                                            hm_bytes_of_text("gone.example"), &service, &site),
                      HM_NOT_FOUND);
@@ -254,7 +254,7 @@ TEST(a_suspected_host_comes_last, set_up, tear_down)
     assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_PASSING], 2);
 }
 
-/* The host fails, and the removal brake keeps it. */
+/* Fails the host, with the removal brake keeping its instances. */
 static void brake(struct fixture *fixture, struct hm_id id)
 {
     char key[HM_ID_TEXT_BYTES];
@@ -312,7 +312,7 @@ TEST(a_virtual_host_outlives_its_instances, set_up, tear_down)
     hm_buf_fini(&bytes);
 }
 
-/* The host's tag tells where its instances are, also when it alone changes. */
+/* A host tag sets the location of the host's instances, even if only the tag changes. */
 TEST(the_location_is_a_tag, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -340,7 +340,7 @@ TEST(the_location_is_a_tag, set_up, tear_down)
     }
 }
 
-/* What the last process left and the cluster does not know goes, in one look at everything. */
+/* One full scan removes the routes that the previous process left and the cluster no longer has. */
 TEST(all_may_have_changed, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -510,7 +510,7 @@ TEST(too_many_lists_close_a_site, set_up, tear_down)
     struct fixture *fixture = *given;
     char tag[64];
     add_vhost(fixture, "intra.example", "intra");
-    for (uint8_t i = 1; i <= 250; i++) { /* equal ones count once */
+    for (uint8_t i = 1; i <= 250; i++) { /* duplicates count once */
         snprintf(tag, sizeof tag, "allow=private,2001:db8:1:1::/64,203.0.113.%u", i <= 130 ? 0 : i);
         add_intra(fixture, i, tag);
         assert_true(i > 130 || allows_colleague(fixture));

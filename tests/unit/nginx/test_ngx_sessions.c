@@ -1,4 +1,4 @@
-/* When a session stays at its endpoint: by its cookie, and under close=failing. */
+/* Tests when a session stays on its endpoint: with a sticky cookie, and with close=failing. */
 #include "ngx_hivemind/load_balancer.h"
 #include "tests/unit/nginx/ngx_table.h"
 
@@ -6,7 +6,7 @@
 
 #define SITE 7u
 
-/* Service "web" has one endpoint. It is for SITE, drains, and fails its check. */
+/* Service "web" has one endpoint, which serves SITE, is draining, and fails its check. */
 struct fixture {
     struct hm_table table;
     struct hm_writer writer;

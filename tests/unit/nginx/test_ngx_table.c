@@ -1,5 +1,6 @@
-/* The routing table of the nginx module: its content, one writer, readers in other processes,
- * writers that crash, full memory, hostile bytes, and the file that keeps it over restarts. */
+/* Tests nginx's routing table: its content, the single writer, readers in other processes,
+ * writer crashes, memory exhaustion, hostile bytes, and the file that persists the table across
+ * restarts. */
 #include "core/base/random.h"
 #include "ngx_hivemind/load_balancer.h"
 #include "ngx_hivemind/table_file_format.h"
@@ -45,7 +46,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* As after the end of the process that wrote the table. */
+/* Opens a new writer, as after the previous writer's process has exited. */
 static void next_writer(struct place *place)
 {
     hm_writer_close(&place->writer);
@@ -77,7 +78,7 @@ TEST(shows_what_was_put, set_up, tear_down)
     draft_endpoint(&draft, "[2001:db8::1]:8080", 0, HM_TABLE_PASSING);
     assert_int_equal(put_service(&place->writer, "web", &draft), HM_OK);
     draft_endpoint(&draft, "10.0.0.3:80", 5, HM_TABLE_SUSPECT);
-    draft_endpoint(&draft, "10.0.0.3:80", 6, HM_TABLE_PASSING); /* the later one counts */
+    draft_endpoint(&draft, "10.0.0.3:80", 6, HM_TABLE_PASSING); /* the later duplicate wins */
     assert_int_equal(put_service(&place->writer, "Api", &draft), HM_OK);
     put_vhost(&place->writer, "Shop.Example", "web");
 
@@ -111,9 +112,9 @@ TEST(a_reader_notices_that_it_was_overtaken, set_up, tear_down)
     struct hm_table_reading reading;
     put_many(&place->writer, "web", 10, 1);
     assert_true(hm_table_begin(&place->table, &reading));
-    put_many(&place->writer, "web", 10, 2); /* beside the old one */
+    put_many(&place->writer, "web", 10, 2); /* written next to the old version */
     assert_true(hm_table_end(&reading));
-    put_many(&place->writer, "web", 10, 3); /* in the place of the first */
+    put_many(&place->writer, "web", 10, 3); /* overwrites the first version */
     assert_false(hm_table_end(&reading));
 }
 
@@ -146,7 +147,7 @@ TEST(a_change_costs_what_it_is_large, set_up, tear_down)
     assert_in_range(hm_table_details(&place->table).bytes, bytes, bytes + (1 << 20));
 }
 
-/* Where memory ends, what goes still goes, and what changes without growing is shown. */
+/* A full table still accepts removals, and changes that need no more space. */
 TEST(a_full_table_takes_removals, set_up, tear_down)
 {
     struct place *place = *given;
@@ -174,7 +175,7 @@ TEST(a_full_table_takes_removals, set_up, tear_down)
         assert_false(find_route(&place->table, HM_ROUTE_SERVICE, name, &route));
     }
     assert_int_equal(put_many(&place->writer, "new", 50, 1), HM_OK);
-    next_writer(place); /* finds the same room */
+    next_writer(place); /* finds the same free space */
     assert_int_equal(put_many(&place->writer, "newer", 50, 1), HM_OK);
     assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "new", &route));
 }
@@ -192,7 +193,7 @@ TEST(one_process_writes, set_up, tear_down)
     assert_int_equal(status, 0);
 }
 
-/* nginx's workers have the map of a process that is no writer any more. */
+/* nginx workers inherit the mapping from a process that has closed its writer. */
 TEST(readers_cannot_write, set_up, tear_down)
 {
     struct place *place = *given;
@@ -206,7 +207,8 @@ TEST(readers_cannot_write, set_up, tear_down)
 
 /* ---- readers beside a writer in another process ---- */
 
-/* Every endpoint of "web" and their number carry the round, so that a mixture shows. */
+/* Encodes the round in every endpoint of "web" and in their count, so that a torn read is
+ * detected. */
 static void put_round(struct hm_writer *writer, uint32_t round)
 {
     char name[16];
@@ -216,7 +218,7 @@ static void put_round(struct hm_writer *writer, uint32_t round)
     hm_buf_clear(&writer->changes);
 }
 
-/* 0 when what is shown is of one round, 1 when it could not be read, 2 when it is a mixture. */
+/* Returns 0 for a consistent read, 1 if the table could not be read, and 2 for a torn read. */
 static int check_round(const struct hm_table *table)
 {
     struct hm_table_reading reading;
@@ -239,7 +241,8 @@ static int check_round(const struct hm_table *table)
     return 1;
 }
 
-/* Writes until it is killed; tells through the pipe that it has begun. */
+/* Starts a process that writes until it is killed, and signals through a pipe that it has
+ * started. */
 static pid_t start_writer(const struct hm_table *table, int *begun)
 {
     int ends[2];
@@ -302,10 +305,10 @@ TEST(a_killed_writer_blocks_no_reader, set_up, tear_down)
         waitpid(writer, NULL, 0);
         assert_int_equal(check_round(&place->table), 0);
     }
-    assert_in_range(hm_table_details(&place->table).bytes, 0, 8 << 20); /* nothing was lost */
+    assert_in_range(hm_table_details(&place->table).bytes, 0, 8 << 20); /* no memory has leaked */
 }
 
-/* Asks everything that a worker asks. */
+/* Performs every kind of lookup that a worker does. */
 static void use(const struct hm_table *table, struct hm_balance *balance)
 {
     struct hm_balance_target target = {.service = hm_name_of("web")};
@@ -319,7 +322,7 @@ static void use(const struct hm_table *table, struct hm_balance *balance)
     hm_buf_fini(&out);
 }
 
-/* What a reader that was overtaken may see. */
+/* Simulates the arbitrary bytes that a reader may see when the writer overtakes it. */
 TEST(any_bytes_are_survived, set_up, tear_down)
 {
     struct place *place = *given;
@@ -383,7 +386,7 @@ static enum hm_status write_file(struct hm_table_file *file, struct hm_writer *w
     return hm_table_file_write(file);
 }
 
-/* What somebody reads who starts with the file. */
+/* Reads the file as a newly started process would. */
 static enum hm_status read_file(const struct place *place, const char *service, uint32_t *endpoints,
                                 bool *whole)
 {
@@ -426,7 +429,7 @@ TEST(the_file_has_the_last_change, set_up, tear_down)
             assert_int_equal(count, round);
             assert_true(whole);
         }
-        if (round % 7 == 0) { /* somebody who reads along */
+        if (round % 7 == 0) { /* a reader that follows the file */
             assert_int_equal(hm_table_file_read(&follower, &follows), HM_OK);
             assert_true(find_route(&other, HM_ROUTE_SERVICE, "web", &route));
             assert_int_equal(route.endpoint_count, round);
@@ -473,7 +476,7 @@ TEST(a_corrupt_file_yields_its_valid_entries, set_up, tear_down)
     assert_int_equal(read_file(place, "web", &count, &whole), HM_DENIED);
 }
 
-/* The table is in memory of its own: whatever happens to files, its readers go on. */
+/* The table has its own shared memory, so file errors do not affect its readers. */
 TEST(a_missing_directory_for_the_file_is_harmless, set_up, tear_down)
 {
     struct place *place = *given;
@@ -497,7 +500,7 @@ TEST(a_missing_directory_for_the_file_is_harmless, set_up, tear_down)
     assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "web", &route));
     assert_int_equal(route.endpoint_count, 13);
     hm_table_file_close(&file);
-    assert_int_equal(write_file(&file, &place->writer), HM_OK); /* all of it again */
+    assert_int_equal(write_file(&file, &place->writer), HM_OK); /* rewrites the whole table */
     assert_int_equal(read_file(place, "web", &count, &whole), HM_OK);
     assert_int_equal(count, 13);
     hm_table_file_close(&file);
@@ -512,8 +515,8 @@ static bool has_domain(const struct hm_table *table, enum hm_route_kind kind, co
     return hm_table_find_domain(&reading, kind, hm_bytes_of_text(name), &route);
 }
 
-/* A virtual host `*.` and a domain has all names below it, as in nginx; a certificate those of one
- * label more, as browsers have it (RFC 6125). */
+/* A wildcard virtual host matches all names below its domain, as in nginx. A wildcard
+ * certificate matches only one label, as in browsers (RFC 6125). */
 TEST(a_wildcard_has_names, set_up, tear_down)
 {
     struct place *place = *given;

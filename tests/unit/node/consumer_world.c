@@ -48,7 +48,7 @@ struct hm_member member_of(uint8_t number, uint64_t joined)
                               .joined = joined};
 }
 
-/* ---- what the node says ---- */
+/* ---- messages from the consumer ---- */
 
 static void look_at_page(struct world *world, const struct hm_records_page *page)
 {
@@ -140,7 +140,7 @@ void drain(struct world *world)
     }
 }
 
-/* ---- what it is told ---- */
+/* ---- messages to the consumer ---- */
 
 static void hear(struct world *world, uint8_t from, const struct hm_message *message)
 {
@@ -324,7 +324,7 @@ void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot
     hm_buf_fini(&values[1]);
 }
 
-/* ---- what is looked at ---- */
+/* ---- inspection ---- */
 
 uint64_t served(const struct world *world, uint8_t host)
 {

@@ -244,7 +244,7 @@ static bool expect_command(const struct hm_policy *row, enum hm_message_kind kin
            !(class == HM_SENDER_OTHER_CLUSTER && row->conditions & HM_IF_REQUEST_TABLE);
 }
 
-/* Who sends to whom, and the rank that the receiver has there. */
+/* A sender, a receiver, and the rank that the sender assigns to that receiver. */
 static const struct route {
     enum receiver from;
     enum actor to;
@@ -382,7 +382,7 @@ static bool is_refusal(struct hm_bytes bytes, bool has_envelope)
            (reply.kind == HM_MSG_records_page && reply.records_page.status == HM_DENIED);
 }
 
-/* Discards the output of a node. False: it contains more than refusals and log lines. */
+/* Discards a node's output. Returns false if it contains more than refusals and log lines. */
 static bool has_only_refused(struct hm_node *node)
 {
     struct hm_io_action action;
@@ -547,7 +547,8 @@ static bool check_deliveries(struct matrix *matrix, struct hm_message message)
 
 #define CELLS_PER_RECEIVER (ACTOR_COUNT * SITUATION_COUNT * 2)
 
-/* False: the combination does not exist. A lite client has neither a stream nor a node key. */
+/* Returns false if the combination does not exist. A lite client has neither a stream nor a node
+ * key. */
 static bool find_cell(enum hm_message_kind kind, enum receiver receiver, unsigned number,
                       struct cell *out)
 {

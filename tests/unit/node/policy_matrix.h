@@ -1,6 +1,6 @@
-/* The policy matrix: every message, from every class of sender, to every class of receiver, in
- * every situation, against real nodes. The expected result of each cell is computed from a copy of
- * the policy table and from what the fixture knows about its own nodes. */
+/* The policy matrix sends every message, from every class of sender, to every class of receiver,
+ * in every situation, using real nodes. The expected result of each cell is computed from a copy
+ * of the policy table and from the fixture's own description of its nodes. */
 #pragma once
 
 #include "core/node/runtime/policy.h"

@@ -1,5 +1,6 @@
-/* Makes a test program run only the test HIVEMIND_ONLY_TEST, with the bug HIVEMIND_PLANTED_BUG of
- * sim/planted.txt. If either name is unknown, the program passes, and the mutation test fails. */
+/* Makes a test program run only the test HIVEMIND_ONLY_TEST, with the bug HIVEMIND_PLANTED_BUG
+ * from sim/planted.txt enabled. If either name is unknown, the program passes, which fails the
+ * mutation test. */
 #include "tests/sim/plant.h"
 #include "tests/unit/test.h"
 

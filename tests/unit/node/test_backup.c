@@ -1,5 +1,5 @@
-/* Backup files: modified, truncated and reordered files are detected. A restored control plane
- * starts with one node, in a new epoch, with all data of the file. */
+/* Tests backup and restore. Modified, truncated and reordered backup files must be detected. A
+ * restored control plane starts with one node, in a new epoch, with all data from the file. */
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
@@ -86,10 +86,10 @@ static void fill_events(struct hm_replica *replica)
 
 struct source {
     struct hm_state *state;
-    struct hm_buf events; /* log_state of each */
+    struct hm_buf events; /* the encoded log_state of each log */
     struct hm_buf audit;
     uint64_t index;
-    struct hm_log_name names[3]; /* the third is one that nobody knows of */
+    struct hm_log_name names[3]; /* the third is not in the event log */
 };
 
 static void make_source(struct source *source)
@@ -160,7 +160,7 @@ static struct hm_backup_log audit_of(const struct source *source)
                                   .bytes = source->audit.size};
 }
 
-/* As a node hands it out. */
+/* Writes a backup file as a node would produce it. */
 static void write_file(struct hm_backup_head head, const struct hm_backup_log *logs,
                        const struct hm_buf *const *states, struct hm_buf *out)
 {
@@ -281,7 +281,7 @@ static void put_message(struct hm_buf *file, uint8_t *sum, const struct hm_messa
     hm_buf_fini(&body);
 }
 
-/* What has the right checksums may still be none: somebody wrote it so. */
+/* A crafted file can have valid checksums and still be invalid. */
 TEST(test_blocks_out_of_order_are_refused)
 {
     struct source source;
@@ -381,8 +381,8 @@ TEST(test_a_check_looks_inside)
         const struct hm_buf *states[] = {&source.events, &source.audit, &source.audit};
         head.epoch += what == 0;
         head.cluster += what == 1;
-        head.logs_count -= what == 2; /* the event log knows of one more */
-        head.logs_count += what == 5; /* and of that one it does not */
+        head.logs_count -= what == 2; /* the event log lists one more log */
+        head.logs_count += what == 5; /* the event log does not list this log */
         logs[0].index += what == 3;
         logs[1].index += what == 4;
         logs[2].log = 2;
@@ -403,7 +403,7 @@ struct disk {
     struct hm_buf contents[FILES_MAX];
     size_t count;
     size_t batches;
-    size_t fails_at; /* of the batches; 0: none */
+    size_t fails_at; /* number of the batch that fails; 0: none */
 };
 
 static struct hm_buf *file_of(struct disk *disk, const char *name)
@@ -505,13 +505,13 @@ static enum hm_status restore(struct disk *disk, struct hm_bytes file)
     return restore_as(disk, file, own_config());
 }
 
-/* A node on its disk, and what it said last to a control connection. */
+/* A node with its disk, and its last reply on a control connection. */
 struct running {
     struct hm_node *node;
     struct disk *disk;
     hm_ms now;
     struct hm_buf reply;
-    uint64_t connection; /* to which; 0: nothing was said */
+    uint64_t connection; /* connection of the last reply; 0: no reply */
 };
 
 static void drain(struct running *running)
@@ -572,7 +572,7 @@ static void end_restored(struct running *running)
     hm_buf_fini(&running->reply);
 }
 
-/* Starts a node from the disk, lets it run, and looks at it. */
+/* Starts a node from the disk, runs it, and checks its state. */
 static void run_restored(struct disk *disk, uint64_t epoch, uint64_t index)
 {
     struct running running;
@@ -584,7 +584,7 @@ static void run_restored(struct disk *disk, uint64_t epoch, uint64_t index)
     assert_int_equal(hm_node_generation(node) >> 32, epoch);
     assert_true(view->index > index);
     assert_true(hm_node_is_leader(node));
-    /* The host is there, the control nodes of old are not, and the survivor is. */
+    /* The host and the restored node are members, and the old control nodes are not. */
     struct hm_id self = own_config().self.id;
     struct hm_id host = id_of(3);
     assert_int_equal(view->members.count, 2);
@@ -611,14 +611,14 @@ TEST(test_a_restored_node_continues)
     make_file(&source, &file);
     assert_int_equal(restore(&disk, hm_buf_view(&file)), HM_OK);
     run_restored(&disk, 1 + HM_EPOCH_RECOVERY, source.index);
-    /* Started again it goes on as it was. */
+    /* After a restart, the node resumes with the same state. */
     run_restored(&disk, 1 + HM_EPOCH_RECOVERY, source.index);
     end_disk(&disk);
     hm_buf_fini(&file);
     end_source(&source);
 }
 
-/* A host of the backup brings the cluster back, at its old address or at another one. */
+/* A host in the backup restores the cluster, at its old address or at a new address. */
 TEST(test_a_host_is_restored)
 {
     struct source source;
@@ -646,7 +646,7 @@ TEST(test_a_host_is_restored)
     end_source(&source);
 }
 
-/* Addresses were given out anew, and a host of the backup lives at another one. */
+/* Addresses were reassigned, and a host in the backup now has a different address. */
 TEST(test_a_restored_node_has_the_address_of_a_host)
 {
     struct source source;
@@ -669,8 +669,8 @@ TEST(test_a_restored_node_has_the_address_of_a_host)
     end_source(&source);
 }
 
-/* Wherever it stops, no node takes the logs that are there for its own, and the restore can be
- * repeated. It begins with what a node leaves that waits for a cluster. */
+/* Wherever a restore is interrupted, no node uses the partial logs, and the restore can be
+ * repeated. The disk starts with the files of a node that was waiting for a cluster. */
 TEST(test_a_restore_that_stops_is_no_node)
 {
     struct source source;
@@ -726,7 +726,7 @@ TEST(test_a_restore_that_stops_is_no_node)
     end_source(&source);
 }
 
-/* ---- handed out ---- */
+/* ---- serving backups ---- */
 
 static void ask(struct running *running, uint64_t connection, struct hm_backup_query query)
 {
@@ -758,7 +758,7 @@ static void assert_refused(struct running *running, enum hm_status status)
     hm_arena_fini(&arena);
 }
 
-/* As the command does it; appends the file. */
+/* Takes a backup as the command does, and appends the file to `out`. */
 static void take_backup(struct running *running, struct hm_buf *out)
 {
     struct hm_backup_writer writer = {0};
@@ -808,7 +808,8 @@ TEST(test_a_node_hands_out_its_logs)
     assert_int_equal(check.logs[1].index, 3);
     hm_backup_check_fini(&check);
 
-    /* One at a time, until it is gone or silent; what is no longer held is said. */
+    /* Only one client is served until it disconnects or times out. A request for data that is no
+     * longer held gets an error. */
     ask(&running, 2, (struct hm_backup_query){0});
     assert_refused(&running, HM_BUSY);
     hm_node_control_closed(running.node, running.now, 1);

@@ -1,5 +1,5 @@
-/* Backups of logs that a control node does not carry and gets from others; whole nodes with a
- * perfect network in virtual time. */
+/* Tests backups of logs that a control node does not replicate and must fetch from other nodes.
+ * Runs complete nodes on a lossless network in virtual time. */
 #include "core/log/backup_format.h"
 #include "core/node/logs/backup.h"
 #include "core/node/logs/backup_internal.h"
@@ -13,11 +13,12 @@
 
 #define CONTROLS    3u
 #define ENTRIES     4u
-#define ENTRY_BYTES 200000u /* the log has more than a piece */
+#define ENTRY_BYTES 200000u /* so that the log spans several pieces */
 
 static struct hm_name audit;
 
-/* Returns the fourth control node, which heard of the log when it was to carry it no more. */
+/* Returns the fourth control node, which learned of the log only when it was no longer a
+ * replica. */
 static size_t start_with_log(struct cluster *cluster)
 {
     static uint8_t data[ENTRY_BYTES];
@@ -49,8 +50,7 @@ static void ask(struct cluster *cluster, size_t number, struct hm_backup_query q
     tell(cluster, number, &(struct hm_message){.kind = HM_MSG_backup_query, .backup_query = query});
 }
 
-/* The first piece has been asked for; asserts that what comes is the log with all of its entries.
- */
+/* After the first piece was requested, asserts that the whole log arrives with all its entries. */
 static void expect_log(struct cluster *cluster, size_t number, bool local)
 {
     struct hm_buf state = {0};
@@ -85,7 +85,7 @@ static void expect_log(struct cluster *cluster, size_t number, bool local)
     hm_buf_fini(&state);
 }
 
-/* The node has some of the log, and not yet all. */
+/* Waits until the node has part of the log, but not all of it. */
 static void await_first_piece(struct cluster *cluster, size_t number)
 {
     hm_ms until = cluster->now + 1000;
@@ -120,7 +120,8 @@ TEST(test_another_replica_continues)
     finish(&cluster);
 }
 
-/* Who has no quorum says so, and still has its copy; who is gone says nothing. */
+/* A replica without a quorum reports that, and still has its copy. A dead replica does not
+ * reply. */
 TEST(test_a_replica_that_withholds_its_log_is_reported)
 {
     struct cluster cluster = {0};
@@ -142,7 +143,7 @@ TEST(test_a_replica_that_withholds_its_log_is_reported)
     finish(&cluster);
 }
 
-/* One reader after the other, and none is waited for that does not come back. */
+/* Readers are served one at a time, and a disconnected reader does not block the next. */
 TEST(test_a_disconnected_reader_frees_its_slot)
 {
     struct cluster cluster = {0};

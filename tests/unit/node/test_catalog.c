@@ -1,5 +1,4 @@
-/* The catalog: which config of a host counts, which hosts have a service, and the notes about
- * changes. */
+/* Tests the catalog: config precedence, the hosts of each service, and change notifications. */
 #include "core/base/memory.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/service_counts.h"
@@ -8,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A view that is changed by hand, its catalog, and the notes since the last look. */
+/* A manually edited view, its catalog, and the pending change notifications. */
 struct fixture {
     struct hm_view view;
     struct hm_addr own; /* none: any address will do */
@@ -31,7 +30,7 @@ static void note(void *context, const struct hm_change_note *note)
     }
 }
 
-/* Tells whether the notes since the last look are these, and starts anew. */
+/* Checks the notifications since the previous call against `expected`, and clears them. */
 static void expect_notes(struct fixture *fixture, const char *expected)
 {
     hm_put_u8(&fixture->notes, 0);
@@ -208,7 +207,7 @@ TEST(higher_version_wins, set_up, tear_down)
     expect_instances(fixture, "web", "");
     expect_instances(fixture, "api", "a 10.0.0.1:8080 served healthy");
 
-    /* What is older, pushed or committed, changes nothing. */
+    /* An older version, pushed or committed, changes nothing. */
     assert_int_equal(push(fixture, 1, 1, 2, config_of(&config, "old", NULL)), HM_STALE);
     commit(fixture, 1, 1, 2, config_of(&config, "old", NULL));
     expect_notes(fixture, "");
@@ -216,7 +215,7 @@ TEST(higher_version_wins, set_up, tear_down)
     struct hm_id id = id_of(1);
     assert_int_equal(hm_catalog_host(fixture->catalog, &id)->committed.seq, 2);
 
-    /* The boot counts before the seq. */
+    /* The boot number takes precedence over the seq. */
     commit(fixture, 1, 2, 1, config_of(&config, "new", NULL));
     expect_instances(fixture, "new", "a 10.0.0.1:8080 served healthy");
     assert_int_equal(push(fixture, 1, 1, 9, config_of(&config, "old", NULL)), HM_STALE);
@@ -274,12 +273,12 @@ TEST(only_members_are_served, set_up, tear_down)
     expect_notes(fixture, "service:web host:a members:host");
     assert_null(hm_catalog_host_named(fixture->catalog, &name));
     expect_instances(fixture, "web", "");
-    /* Back in with nothing: what was pushed before is forgotten. */
+    /* The host rejoins without services, and its earlier push is forgotten. */
     join(fixture, 1, "a");
     assert_int_equal(seq_served(fixture, 1), 0);
 }
 
-/* Without a record, while the host is a member: its versions do not begin anew. */
+/* While the host is a member, its versions are not reset, even if it has no record. */
 TEST(nothing_regresses, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -296,7 +295,7 @@ TEST(nothing_regresses, set_up, tear_down)
     assert_int_equal(seq_served(fixture, 1), 6);
 }
 
-/* In again, without what it serves: what it pushed in its life before goes with its record. */
+/* A host rejoins without services. Its earlier push is dropped with its record. */
 TEST(a_push_counts_for_one_life, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -363,7 +362,7 @@ static void expect_down(struct fixture *fixture, hm_ms now, const char *expected
     hm_buf_fini(&names);
 }
 
-/* Nobody withdrew it: it is down until somebody has it again, or for a day. */
+/* A service that was not withdrawn is down until a host offers it again, or for a day. */
 TEST(what_the_last_host_took_along_is_down, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -397,7 +396,7 @@ TEST(bad_config_changes_nothing, set_up, tear_down)
     struct hm_host_state bad = {
         .host = id_of(1), .version = {1, 2}, .config = hm_bytes_of_text("no config")};
     assert_int_equal(hm_catalog_push(fixture->catalog, &bad), HM_BAD_BYTES);
-    config_of(&config, "web", NULL)->tags = &red; /* a terminal would obey it */
+    config_of(&config, "web", NULL)->tags = &red; /* a terminal escape sequence */
     config.config.tags_count = 1;
     assert_int_equal(push(fixture, 1, 1, 2, &config.config), HM_BAD_BYTES);
     expect_notes(fixture, "");
@@ -431,7 +430,7 @@ TEST(only_what_differs_is_reported, set_up, tear_down)
     expect_notes(fixture, "service:api service:web vhost:news.example host:a");
 }
 
-/* On this node 127.0.0.1 is this node, whoever announces it: pushed and committed. */
+/* 127.0.0.1 always refers to the local node, whichever host pushes or commits it. */
 TEST(addresses_map_to_their_host, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -521,7 +520,7 @@ TEST(health_reports_what_is_served, set_up, tear_down)
     expect_instances(fixture, "web", "a 10.0.0.1:8080 healthy draining");
 }
 
-/* Member and record go by different feeds; between the two the host is still served. */
+/* Member and record arrive by different feeds. The host stays served in between. */
 static void brake(struct fixture *fixture, uint8_t number, const char *name)
 {
     char key[HM_ID_TEXT_BYTES];
@@ -658,14 +657,14 @@ TEST(reload_takes_the_whole_view, set_up, tear_down)
     assert_int_equal(seq_served(fixture, 2), 5);
     expect_instances(fixture, "web", "");
     expect_instances(fixture, "api", "b 10.0.0.2:8080 served healthy");
-    /* Members and records go by different feeds: what has a record is there. */
+    /* Members and records arrive by different feeds. A host with a record stays served. */
     struct hm_id two = id_of(2);
     hm_members_remove(&fixture->view.members, &two);
     hm_catalog_reload(fixture->catalog);
     assert_int_equal(seq_served(fixture, 2), 5);
 }
 
-/* A control plane that was restored knows less than it did: who came since comes in again. */
+/* A restored control plane has forgotten the hosts that joined after the backup. They rejoin. */
 TEST(a_spared_host_outlives_a_reload, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -702,7 +701,7 @@ TEST(a_spared_host_outlives_a_reload, set_up, tear_down)
     assert_int_equal(hm_catalog_deadline(fixture->catalog), HM_NEVER);
 }
 
-/* What is served lives on its own: nothing points into what it was read from. */
+/* The served config is a deep copy, with no pointers into its source. */
 TEST(a_config_is_kept_whole, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -730,7 +729,7 @@ TEST(a_config_is_kept_whole, set_up, tear_down)
     hm_arena_fini(&arena);
 }
 
-/* Are other consumers told of this version of the host, with exactly this config? 0: of none. */
+/* Returns true if exactly this version and config are shared with consumers; `seq` 0: none. */
 static bool is_shared(struct fixture *fixture, uint8_t number, uint64_t seq,
                       const struct hm_host_config *config)
 {
@@ -764,8 +763,9 @@ static uint64_t sum(const struct fixture *fixture)
     return sum;
 }
 
-/* Consumers tell each other of a host that has pushed in this life, and then of its newest config,
- * byte by byte as that came: with the addresses that lead nowhere from here. */
+/* Consumers share a host's config only if the host has pushed since the consumer started. They
+ * share the newest config exactly as received, including addresses that are unreachable from
+ * this node. */
 TEST(what_was_pushed_is_shared, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -794,7 +794,7 @@ TEST(what_was_pushed_is_shared, set_up, tear_down)
     assert_int_equal(sum(fixture), 0);
 }
 
-/* Many come and go; what is listed is what is there. */
+/* After many joins and leaves, the lists match the actual hosts. */
 TEST(lists_name_everything_once, set_up, tear_down)
 {
     struct fixture *fixture = *given;
@@ -861,7 +861,7 @@ TEST(lite_hosts_end_by_their_version, set_up, tear_down)
     expect_notes(fixture, "service:video host:Cam");
     expect_instances(fixture, "video", "Cam 10.0.1.1:8080 served healthy");
     assert_true(hm_id_equal(&hm_catalog_host(fixture->catalog, &id)->keeper, &(struct hm_id){{1}}));
-    /* Its end is pushed, and stays whatever repeats what was before. */
+    /* The end of the lease is pushed, and repeated older versions do not undo it. */
     assert_int_equal(push(fixture, 50, 1, 3, &ended), HM_OK);
     expect_instances(fixture, "video", "");
     assert_null(hm_catalog_host(fixture->catalog, &id));
@@ -869,7 +869,7 @@ TEST(lite_hosts_end_by_their_version, set_up, tear_down)
     keep(fixture, 50, "Cam", 2, living);
     hm_catalog_reload(fixture->catalog);
     expect_instances(fixture, "video", "");
-    /* A keepalive above it brings it back, and the commit of the end does not hurt that. */
+    /* A newer keepalive restores the client, and the late commit of the end does not undo that. */
     assert_int_equal(push(fixture, 50, 1, 4, living), HM_OK);
     expect_instances(fixture, "video", "Cam 10.0.1.1:8080 served healthy");
     keep(fixture, 50, "Cam", 3, &ended);

@@ -1,4 +1,5 @@
-/* Which control node founds the cluster, when several may, and when some are missing. */
+/* Tests which control node bootstraps the cluster when several are allowed to, and when some are
+ * missing. */
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/runtime/envelope.h"
 #include "tests/unit/node_cluster.h"
@@ -11,7 +12,7 @@ static const struct hm_message status_query = {.kind = HM_MSG_status_query};
 static const struct hm_message found = {.kind = HM_MSG_bootstrap_command,
                                         .bootstrap_command = {.now = true}};
 
-/* Fails unless the first line of `hivemind status` there says this. */
+/* Checks that the first line of the node's `hivemind status` contains `text`. */
 static void expect_status(struct cluster *cluster, size_t number, const char *text)
 {
     struct hm_arena arena = {0};
@@ -42,7 +43,7 @@ static void expect_one_cluster(const struct cluster *cluster, size_t count)
     }
 }
 
-/* With nobody to join, and a disk. */
+/* Starts a control node that has a disk and no `join` addresses. */
 static void start_alone(struct cluster *cluster, const char *name)
 {
     size_t number = start(cluster, name, &control_module, false);
@@ -53,15 +54,15 @@ static void start_alone(struct cluster *cluster, const char *name)
     boot(cluster, number);
 }
 
-/* The same file on all machines, which are started by hand: the first one does not found a cluster
- * alone, however long it waits, and does not keep its start waiting either. */
+/* All machines have the same configuration file and are started by hand. The first node never
+ * bootstraps a cluster alone, but its startup does not block either. */
 TEST(test_one_file_for_all)
 {
     struct cluster cluster = {.doors = 3};
     start(&cluster, "c1", &control_module, true);
     run_for(&cluster, 60000);
     assert_true(cluster_of(&cluster, 0) == 0);
-    assert_int_equal(cluster.waits[0], 1); /* as long as nobody comes */
+    assert_int_equal(cluster.waits[0], 1); /* while no other node starts */
     expect_status(
         &cluster, 0,
         "c1: no cluster yet: bootstrapping requires 2 of the 3 control nodes listed under "
@@ -75,7 +76,7 @@ TEST(test_one_file_for_all)
     finish(&cluster);
 }
 
-/* All at once, many times: the nodes draw other ids each time. */
+/* Starts all nodes simultaneously, many times, with different random ids each time. */
 TEST(test_all_at_once)
 {
     for (uint64_t seed = 0; seed < 50; seed++) {
@@ -92,7 +93,7 @@ TEST(test_all_at_once)
     }
 }
 
-/* As it was written before: `bootstrap` on the first machine alone. */
+/* The older style of configuration, with `bootstrap` only on the first machine. */
 TEST(test_only_the_first_may_bootstrap)
 {
     struct cluster cluster = {.doors = 3};
@@ -106,7 +107,7 @@ TEST(test_only_the_first_may_bootstrap)
     finish(&cluster);
 }
 
-/* Only the others are under join:, also in the founder's own file. */
+/* `join` lists only the other nodes, even in the bootstrap node's own file. */
 TEST(test_the_bootstrap_node_is_not_under_join)
 {
     struct cluster cluster = {.doors = 3};
@@ -118,7 +119,7 @@ TEST(test_the_bootstrap_node_is_not_under_join)
     run_for(&cluster, 10000);
     expect_one_cluster(&cluster, 5);
     finish(&cluster);
-    /* All may found one: the lowest id does, wherever it is. */
+    /* If all nodes may bootstrap, the node with the lowest id does, regardless of its position. */
     for (uint64_t seed = 0; seed < 50; seed++) {
         cluster = (struct cluster){.doors = 3, .seed = seed};
         for (size_t i = 0; i < 5; i++) {
@@ -132,8 +133,8 @@ TEST(test_the_bootstrap_node_is_not_under_join)
     }
 }
 
-/* A node of the last release that waits has the cluster begin at its level; an older one has not.
- */
+/* A waiting node of the previous release makes the cluster start at its feature level. An even
+ * older node does not. */
 TEST(test_older_nodes_wait)
 {
     for (uint32_t level = HM_FEATURE_OLDEST - 1; level <= HM_FEATURE_OLDEST; level++) {
@@ -150,8 +151,8 @@ TEST(test_older_nodes_wait)
     }
 }
 
-/* As `hivemind init` leaves it: nothing in the file lets the node found a cluster, a mark in its
- * data directory does, once. */
+/* As after `hivemind init`, the configuration does not allow a bootstrap, but a marker file in
+ * the data directory allows exactly one. */
 TEST(test_bootstraps_by_a_marker_file)
 {
     struct cluster cluster = {.marked = {true}};
@@ -162,7 +163,7 @@ TEST(test_bootstraps_by_a_marker_file)
     finish(&cluster);
 }
 
-/* The same machine, whose data was lost, founds no second cluster. */
+/* A machine that has lost its data does not bootstrap a second cluster. */
 TEST(test_without_its_data_it_waits)
 {
     struct cluster cluster = {0};
@@ -177,8 +178,8 @@ TEST(test_without_its_data_it_waits)
     finish(&cluster);
 }
 
-/* Under join: there may be nodes that are no control nodes: they have no say. Until one answers, it
- * could be a control node. */
+/* Nodes under `join` that are not control nodes do not take part. Until a node replies, however,
+ * it might be a control node. */
 TEST(test_other_nodes_are_ignored)
 {
     struct cluster cluster = {.doors = 3};
@@ -195,7 +196,7 @@ TEST(test_other_nodes_are_ignored)
     finish(&cluster);
 }
 
-/* Somebody who would found a cluster, as it tells a node. */
+/* Sends node `to` the message with which `who` starts or withdraws its candidacy to bootstrap. */
 static void stand_before(struct cluster *cluster, size_t who, size_t to, bool stands,
                          uint64_t round)
 {
@@ -218,8 +219,8 @@ static void stand_before(struct cluster *cluster, size_t who, size_t to, bool st
     hm_buf_fini(&payload);
 }
 
-/* c1 is gone with the promise of c2. The two that are left are a majority, and found nothing: c1
- * may have. People know better. */
+/* c1 disappears after c2 has promised to support it. The other two nodes are a majority, but do
+ * not bootstrap, because c1 may already have. An operator can override that. */
 TEST(test_a_promise_ends_by_hand)
 {
     struct cluster cluster = {.doors = 3};
@@ -248,7 +249,7 @@ TEST(test_a_promise_ends_by_hand)
     finish(&cluster);
 }
 
-/* It steps back: what was promised to it before is free. */
+/* A candidate that withdraws releases the promises that it received. */
 TEST(test_a_promise_is_released)
 {
     struct cluster cluster = {.doors = 3};
@@ -266,8 +267,8 @@ TEST(test_a_promise_is_released)
     finish(&cluster);
 }
 
-/* Two founders that do not know of each other: the second is started while the first is cut off.
- * With `first_host` and `second_host` their clusters are not empty. */
+/* Bootstraps two separate clusters, by starting the second node while the first is partitioned.
+ * `first_host` and `second_host` add a host to each cluster. */
 static void found_two(struct cluster *cluster, bool first_host, bool second_host)
 {
     cluster->doors = 4;
@@ -290,7 +291,7 @@ static void found_two(struct cluster *cluster, bool first_host, bool second_host
     cluster->dead[0] = cluster->dead[1] = false;
 }
 
-/* As the program does it: its control data is put aside, and the node is started anew. */
+/* Restarts each stopped node without its control data, which the daemon would quarantine. */
 static void start_anew(struct cluster *cluster)
 {
     for (size_t i = 0; i < cluster->count; i++) {
@@ -364,7 +365,8 @@ TEST(test_a_cluster_with_hosts_continues)
     finish(&cluster);
 }
 
-/* A member says that another one leads a cluster of its own. People would delete its data. */
+/* A member falsely claims that a second member leads a separate cluster. Operators who trusted
+ * the claim would delete that member's data. */
 TEST(test_no_member_leads_another_cluster)
 {
     struct cluster cluster = {.doors = 2};

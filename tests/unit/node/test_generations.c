@@ -1,6 +1,6 @@
-/* False claims that the control plane was recovered, which every holder of the cluster key can
- * make: nodes with a quorum, and those that cannot join there, ignore them; a node that was left
- * behind follows. */
+/* Tests false claims that the control plane was recovered, which anyone with the cluster key can
+ * make. Nodes that have a quorum, or cannot join the claimed control plane, ignore the claims. A
+ * node that a real recovery left behind follows the new control plane. */
 #include "core/node/control/recovery.h"
 #include "core/node/node.h"
 
@@ -11,7 +11,7 @@
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
-#define LIAR     9u /* nobody has its address */
+#define LIAR     9u /* no node has this address */
 #define FAR_HIGH (UINT64_C(0x7fff0000) << 32 | 1)
 
 static void begin(struct cluster *cluster)
@@ -46,7 +46,7 @@ static uint64_t cluster_of(const struct cluster *cluster)
     return hm_node_view(cluster->nodes[0])->cluster;
 }
 
-/* In every way that there is. */
+/* Claims a new generation through every message that can carry such a claim. */
 static void claim(struct cluster *cluster, size_t to, size_t from, uint64_t generation)
 {
     uint64_t id = cluster_of(cluster);
@@ -106,7 +106,7 @@ TEST(test_a_quorum_is_not_talked_down)
     assert_int_equal(members(&cluster, leader_of(&cluster)), 7);
     claim(&cluster, 0, 1, FAR_HIGH); /* only the claim of a control node is reported */
     expect_verdict(&cluster, 0, "10.0.0.2:9610 reports that the control plane was recovered");
-    /* People decide. */
+    /* The operator decides. */
     tell(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin});
     expect_answer(&cluster, HM_OK, "join the control plane that 10.0.0.2:9610 reported");
     assert_false(cluster.stopped[0]);
@@ -118,7 +118,7 @@ TEST(test_a_quorum_is_not_talked_down)
     finish(&cluster);
 }
 
-/* Not even the others of the control plane do it, once a quorum stands. */
+/* Once a quorum is established, not even another control node's claim fences a node. */
 TEST(test_an_intact_quorum_never_yields)
 {
     struct cluster cluster;
@@ -140,7 +140,7 @@ TEST(test_a_node_that_was_left_behind_is_fenced)
     claim(&cluster, one, LIAR, FAR_HIGH);
     assert_false(is_fenced(&cluster, one));
     claim(&cluster, one, (one + 1) % 3, UINT64_C(65537) << 32);
-    assert_true(is_fenced(&cluster, one)); /* the control plane says so itself */
+    assert_true(is_fenced(&cluster, one)); /* the claim came from a control node */
     finish(&cluster);
 
     begin(&cluster);
@@ -152,7 +152,8 @@ TEST(test_a_node_that_was_left_behind_is_fenced)
     finish(&cluster);
 }
 
-/* It takes part in the generation that let it in, not in the first that it hears of. */
+/* A new control node follows the generation that admitted it, not the first generation that is
+ * claimed. */
 TEST(test_a_new_control_node_is_not_led_astray)
 {
     struct cluster cluster;

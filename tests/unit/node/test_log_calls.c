@@ -1,4 +1,4 @@
-/* Delayed calls to named logs; whole nodes with a perfect network in virtual time. */
+/* Tests delayed calls to named logs, with complete nodes on a lossless network in virtual time. */
 #include "core/node/logs/log_records.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/runtime/node_struct.h"
@@ -17,7 +17,7 @@
 
 static struct hm_name moves;
 
-/* Of the log, as it knows itself; CONTROLS: nobody. */
+/* Returns the node that considers itself the leader of the log, or CONTROLS if there is none. */
 static size_t leader_of_moves(const struct cluster *cluster)
 {
     for (size_t i = 0; i < CONTROLS; i++) {
@@ -43,7 +43,8 @@ static void lead_apart(struct cluster *cluster)
     }
 }
 
-/* It waits for a leader of the log while that is deleted, and another of its name is made. */
+/* An append waits for a leader while the log is deleted and a new log with the same name is
+ * created. */
 TEST(test_an_append_goes_into_the_log_that_was_meant)
 {
     struct cluster cluster = {0};
@@ -86,8 +87,8 @@ static uint64_t newest_of_moves(const struct cluster *cluster)
     return newest;
 }
 
-/* A host that has had no answer asks another control node, which knows only the log that has the
- * name by then. */
+/* A host that got no reply retries at another control node, which knows only the new log of that
+ * name. */
 TEST(test_a_host_means_the_log_that_was_there)
 {
     struct cluster cluster = {0};
@@ -104,7 +105,7 @@ TEST(test_a_host_means_the_log_that_was_there)
         step(&cluster);
     }
     assert_int_equal(cluster.reply.size, 0);
-    cluster.dead[HOST] = true; /* for a moment: it does not hear the answer */
+    cluster.dead[HOST] = true; /* briefly, so that the reply is lost */
     do_on(&cluster, 0,
           &(struct hm_message){.kind = HM_MSG_log_delete, .log_delete = {.name = moves}});
     do_on(&cluster, 0,
@@ -121,7 +122,7 @@ TEST(test_a_host_means_the_log_that_was_there)
     finish(&cluster);
 }
 
-/* What a node answers, which is of this kind; `arena` has it. */
+/* Sends a request to a node, and returns its reply of kind `kind`, allocated in `arena`. */
 static struct hm_message ask_on(struct cluster *cluster, size_t number, struct hm_arena *arena,
                                 const struct hm_message *question, enum hm_message_kind kind)
 {
@@ -133,8 +134,8 @@ static struct hm_message ask_on(struct cluster *cluster, size_t number, struct h
     return reply;
 }
 
-/* A control node that does not carry the log passes on what it is asked, also for a local copy: its
- * own is old. */
+/* A control node that no longer replicates the log forwards requests, even local reads, because
+ * its own copy is stale. */
 TEST(test_a_node_without_a_replica_forwards_to_the_replicas)
 {
     struct cluster cluster = {0};
@@ -179,7 +180,7 @@ TEST(test_a_node_without_a_replica_forwards_to_the_replicas)
     finish(&cluster);
 }
 
-/* A second asking, for want of an answer, leaves alone what was made under the name since. */
+/* A retried deletion does not affect a new log with the same name. */
 TEST(test_a_log_is_deleted_once)
 {
     struct cluster cluster = {0};
@@ -208,8 +209,8 @@ TEST(test_a_log_is_deleted_once)
     finish(&cluster);
 }
 
-/* The control node that a host has asked makes the log and goes away before it says so: the next
- * one knows that it was this command. */
+/* A control node creates a log for a host, and fails before it replies. The next control node
+ * recognizes the retry as the same command. */
 TEST(test_a_log_is_made_once)
 {
     struct cluster cluster = {0};
@@ -223,7 +224,7 @@ TEST(test_a_log_is_made_once)
         step(&cluster);
     }
     assert_int_equal(cluster.reply.size, 0);
-    cluster.dead[HOST] = true; /* for a moment: it does not hear the answer */
+    cluster.dead[HOST] = true; /* briefly, so that the reply is lost */
     run_for(&cluster, 100);
     cluster.dead[HOST] = false;
     for (size_t i = 0; i < CONTROLS; i++) {
@@ -236,7 +237,7 @@ TEST(test_a_log_is_made_once)
     finish(&cluster);
 }
 
-/* Each wants the next number: all but one have to look again. */
+/* Every request wants the next log number, so all except one must retry. */
 TEST(test_logs_are_made_at_the_same_time)
 {
     struct cluster cluster = {0};
@@ -256,8 +257,8 @@ TEST(test_logs_are_made_at_the_same_time)
     finish(&cluster);
 }
 
-/* Two control nodes change the record of one log: the slower one makes its change to the newer
- * record, as its user cannot know of the other. */
+/* Two control nodes change one log's record. The slower node reapplies its change to the newer
+ * record, because its user cannot know about the other change. */
 TEST(test_a_log_is_changed_at_the_same_time)
 {
     struct cluster cluster = {0};
@@ -280,7 +281,7 @@ TEST(test_a_log_is_changed_at_the_same_time)
     const struct hm_records *records = &cluster.nodes[0]->view->records;
     assert_true(hm_log_records_find(records, &moves, &arena, &log));
     assert_int_equal(log.record.excluded_count, 2);
-    /* What a node has missed is no reason to say that nothing changes. */
+    /* A node that has missed a change must not claim that a request changes nothing. */
     size_t leader = leader_of(&cluster);
     size_t away = leader == 0;
     cluster.dead[away] = true;
@@ -302,7 +303,8 @@ TEST(test_a_log_is_changed_at_the_same_time)
     finish(&cluster);
 }
 
-/* A node counts its starts in seconds of its clock, which may have said 2050 once. */
+/* A node's boot number is derived from its clock in seconds, and the clock may once have shown
+ * 2050. */
 TEST(test_logs_work_after_2038)
 {
     struct cluster cluster = {.boot_least = UINT64_C(2548000000)};
@@ -331,7 +333,7 @@ static void set_clock(struct cluster *cluster, size_t number, uint64_t wall_ms)
     hm_node_set_wall(cluster->nodes[number], cluster->now, wall_ms);
 }
 
-/* Sessions are made at the log's time, which its leader tells. */
+/* Sessions use the log time, which the log's leader reports. */
 TEST(test_appends_need_no_right_clock)
 {
     static const uint64_t noon = 1800000000000, hour = 3600 * 1000;
@@ -347,7 +349,7 @@ TEST(test_appends_need_no_right_clock)
     append_on(&cluster, HOST);
     set_clock(&cluster, HOST + 1, noon - 24 * hour);
     append_on(&cluster, HOST + 1);
-    /* All control nodes are a year ahead for a moment: the log stays there. */
+    /* All control nodes are briefly a year ahead, and the log time stays there. */
     for (size_t i = 0; i < CONTROLS; i++) {
         set_clock(&cluster, i, noon + 365 * 24 * hour);
     }
@@ -361,7 +363,7 @@ TEST(test_appends_need_no_right_clock)
     for (size_t i = 0; i < CONTROLS; i++) {
         append_on(&cluster, i);
     }
-    /* Its session was forgotten with the leap: that is said once. */
+    /* The time jump expired the host's session, which is reported once. */
     tell(&cluster, HOST,
          &(struct hm_message){.kind = HM_MSG_log_write,
                               .log_write = {.name = moves, .data = hm_bytes_of_text("b")}});
@@ -370,7 +372,7 @@ TEST(test_appends_need_no_right_clock)
     finish(&cluster);
 }
 
-/* Without a quorum a control node may not have heard of a log that there is. */
+/* Without a quorum, a control node may be unaware of an existing log. */
 TEST(test_no_quorum_is_not_no_log)
 {
     struct cluster cluster = {0};
@@ -438,7 +440,7 @@ static void make_log(struct cluster *cluster, size_t number)
         &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = numbered(number)}});
 }
 
-/* It has no room for those that are new before those that are gone are closed. */
+/* The node has no capacity for the new logs until it has closed the deleted logs. */
 TEST(test_a_node_that_was_offline_finds_other_logs)
 {
     struct cluster cluster = {0};
@@ -463,8 +465,8 @@ TEST(test_a_node_that_was_offline_finds_other_logs)
     finish(&cluster);
 }
 
-/* Who follows a log on a host is not told that there is no control plane when one of it is silent.
- */
+/* One unresponsive control node must not cause a "no control plane" error for a client that
+ * follows a log on a host. */
 TEST(test_an_unresponsive_control_node_is_passed_over)
 {
     struct cluster cluster = {0};
@@ -481,7 +483,7 @@ TEST(test_an_unresponsive_control_node_is_passed_over)
          &(struct hm_message){
              .kind = HM_MSG_log_read,
              .log_read = {.name = moves, .from = 1, .local = true, .wait_ms = 10000}});
-    while (cluster.packet_count) { /* what was asked is lost */
+    while (cluster.packet_count) { /* drop the request */
         hm_bytes_free(cluster.packets[--cluster.packet_count].bytes);
     }
     await_reply(&cluster);

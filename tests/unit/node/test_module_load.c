@@ -1,4 +1,4 @@
-/* Loads the modules as shared objects, like the daemon; MODULES is their directory. */
+/* Tests loading the modules as shared objects, as the daemon does. MODULES is their directory. */
 #include "tests/unit/module_fixture.h"
 #include "tests/unit/test.h"
 

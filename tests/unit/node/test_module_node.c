@@ -1,5 +1,5 @@
-/* The real modules in real nodes: a host and a control node that is also a consumer; the network
- * has no delay. */
+/* Tests the real modules in two real nodes: a host, and a control node that is also a consumer.
+ * The network has no delay. */
 #include "core/base/memory.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/modules.h"
@@ -15,14 +15,14 @@
 #define FILES_MAX 8
 #define ROUNDS    20000
 
-/* A module that writes two records twice, each time as if nobody had before. */
+/* A module that writes two records twice, each time on the condition that they do not exist. */
 static struct {
     uint64_t numbers[2];
     struct hm_reply answers[2];
     char reason[64];
     size_t requested;
     size_t answered;
-    size_t reported; /* for each note of them a digit: how many were there then */
+    size_t reported; /* one digit per notification: the number of records then */
 } writer;
 
 static void write_records(struct hm_module_ctx *ctx)
@@ -43,7 +43,7 @@ static enum hm_status start_writer(struct hm_module_ctx *ctx, struct hm_buf *err
 {
     (void)error;
     memset(&writer, 0, sizeof writer);
-    write_records(ctx); /* there is no cluster yet: it waits */
+    write_records(ctx); /* no cluster yet, so the write waits */
     return HM_OK;
 }
 
@@ -58,7 +58,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     }
 }
 
-/* The host whose records changed last, as it is committed. */
+/* The committed state of the host whose records changed last. */
 static struct hm_buf committed;
 
 static void see_committed(void *context, const struct hm_module_committed_host *host)
@@ -157,7 +157,7 @@ static const struct hm_module guest_module = {.abi = HM_MODULE_ABI,
                                               .start = start_guest,
                                               .written = guest_written};
 
-/* The same with a role that may write, and does so when it starts. */
+/* The same module with a role that may write, and that writes at startup. */
 static const char *const early_roles[] = {"vip", NULL};
 static const struct hm_module early_module = {.abi = HM_MODULE_ABI,
                                               .kind = HM_MODULE_ROLE,
@@ -188,9 +188,9 @@ struct pair {
     struct file files[FILES_MAX]; /* of the host */
     size_t file_count;
     struct hm_buf reply;
-    bool stopped; /* the host has */
+    bool stopped; /* the host has stopped */
     struct hm_id host;
-    uint64_t boot_before; /* of its last config */
+    uint64_t boot_before; /* boot number of the host's last config */
 };
 
 static struct file *file_of(struct pair *pair, const char *name)
@@ -258,7 +258,7 @@ static void drain_acts(struct pair *pair)
     }
 }
 
-/* Goes on until `done` says so. */
+/* Runs both nodes until `done` returns true. */
 static void run_until(struct pair *pair, bool (*done)(struct pair *pair))
 {
     for (int round = 0; round < ROUNDS; round++) {
@@ -358,7 +358,7 @@ static void finish(struct pair *pair)
     hm_buf_fini(&committed);
 }
 
-/* Asks the host over its control socket; the answer, printed, is in `reply` then. */
+/* Sends a request to the host's control socket. The formatted reply is stored in `reply`. */
 static const char *ask(struct pair *pair, const struct hm_message *message)
 {
     struct hm_buf bytes = {0};
@@ -431,7 +431,8 @@ TEST(an_announcement_is_served_before_its_answer)
     finish(&pair);
 }
 
-/* A connection with the federation key carries questions to role dc, which is not here. */
+/* A connection with the federation key may carry only requests for the dc role, which this node
+ * does not have. */
 TEST(another_cluster_may_send_no_other_request)
 {
     static const char *const roles[] = {"dns", "host", "", "dc"};
@@ -469,7 +470,7 @@ TEST(what_a_module_cannot_serve_is_not_reported_as_served)
     table_is_full = true;
     hm_ms since = pair.now;
     run_until(&pair, center_is_degraded);
-    assert_in_range(pair.now - since, 3000, 5000); /* a change takes some time, which is no fault */
+    assert_in_range(pair.now - since, 3000, 5000); /* a short delay is not a fault */
     const char *answer = announce(&pair, "web", 8080);
     assert_null(strstr(answer, "status=0"));
     assert_non_null(strstr(answer, "role=\"dns\" served=0 total=1 missing=\"center\""));
@@ -483,7 +484,7 @@ static const struct hm_catalog_host *host_of(const struct pair *pair)
     return hm_catalog_host(hm_node_catalog(pair->nodes[0]), &pair->host);
 }
 
-/* What is known of the host is what it said since it was started again. */
+/* Returns true if the catalog has a config that the host published after its restart. */
 static bool has_spoken_again(struct pair *pair)
 {
     const struct hm_catalog_host *host = host_of(pair);
@@ -534,7 +535,7 @@ TEST(a_module_writes_records)
     assert_int_equal(writer.answers[0].index, record->index);
     assert_int_equal(writer.answers[1].status, HM_CONFLICT);
     assert_non_null(strstr(writer.reason, "notes k was changed concurrently"));
-    assert_int_equal(writer.reported, 22); /* nobody sees half of a write */
+    assert_int_equal(writer.reported, 22); /* a write is never seen half applied */
     finish(&pair);
 }
 
@@ -544,7 +545,7 @@ static bool guest_is_answered(struct pair *pair)
     return guest.answered;
 }
 
-/* It is told who may write, not that nobody answers. */
+/* The module gets an error that explains who may write, instead of a timeout. */
 TEST(a_module_that_may_not_write)
 {
     struct pair pair;
@@ -558,7 +559,7 @@ TEST(a_module_that_may_not_write)
     finish(&pair);
 }
 
-/* It waits until the node has joined. */
+/* The write waits until the node has joined. */
 TEST(a_write_at_the_start_of_a_node)
 {
     struct pair pair;
@@ -571,7 +572,7 @@ TEST(a_write_at_the_start_of_a_node)
     finish(&pair);
 }
 
-/* The log speaks of sessions and requests, which a module does not know. */
+/* The log's error refers to sessions and requests, which mean nothing to a module. */
 TEST(a_write_of_a_node_that_was_removed)
 {
     struct pair pair;

@@ -1,5 +1,5 @@
-/* Whole nodes with a perfect network in virtual time: founding, joining, announcing, failing,
- * leaving. The simulator tests the same with faults. */
+/* Tests complete nodes on a lossless network in virtual time: bootstrap, joins, announcements,
+ * failures and leaves. The simulator tests the same operations with faults. */
 #include "core/base/memory.h"
 #include "core/node/runtime/envelope.h"
 #include "core/state/state.h"
@@ -40,7 +40,7 @@ static size_t count_members(struct cluster *cluster, size_t number, bool all)
     return count;
 }
 
-/* Hosts let each other in, and know their neighbours; the control plane knows all. */
+/* Hosts admit other hosts and know only their neighbors. The control plane knows all members. */
 TEST(test_hosts_admit_hosts)
 {
     struct cluster cluster = {.rings = 1};
@@ -61,7 +61,7 @@ TEST(test_hosts_admit_hosts)
     finish(&cluster);
 }
 
-/* A thousand of them may be on one machine, and each wakes a processor. */
+/* A machine may run a thousand hosts, and every wakeup costs CPU time. */
 TEST(test_an_idle_host_wakes_for_its_probes_alone)
 {
     struct cluster cluster = {0};
@@ -69,7 +69,7 @@ TEST(test_an_idle_host_wakes_for_its_probes_alone)
     cluster.wakes[6] = 0;
     run_for(&cluster, 8000);
     assert_in_range(cluster.wakes[6], 8, 16);
-    cluster.dead[5] = true; /* whom it reports, again and again, until it is gone */
+    cluster.dead[5] = true; /* reported repeatedly until it is removed */
     run_for(&cluster, 3000);
     assert_int_equal(members(&cluster, 3), 6);
     cluster.wakes[6] = 0;
@@ -90,7 +90,7 @@ TEST(test_the_dead_are_removed)
     finish(&cluster);
 }
 
-/* Says that it means to come back. */
+/* Stops a node gracefully, which announces that it intends to return. */
 static void stop(struct cluster *cluster, size_t number)
 {
     hm_node_stop(cluster->nodes[number], cluster->now);
@@ -100,8 +100,8 @@ static void stop(struct cluster *cluster, size_t number)
     cluster->dead[number] = true;
 }
 
-/* Whoever began to watch it after it stopped finds no more than that it is not there; and another
- * leads before it is back. */
+/* Observers that started after the node stopped can only find it unreachable. The leader also
+ * changes before the node returns. */
 TEST(test_newcomers_do_not_end_a_grace)
 {
     struct cluster cluster = {0};
@@ -128,8 +128,9 @@ static uint64_t joined_of(const struct cluster *cluster, size_t number)
     return hm_members_find(&hm_node_view(cluster->nodes[leader_of(cluster)])->members, &id)->joined;
 }
 
-/* More events than the log keeps pass while three are away. One is started anew, as it was the
- * first time; two only heard nothing, and know neither what happened nor that they were removed. */
+/* Three nodes are offline for more events than the log retains. One node restarts from scratch.
+ * The other two were only partitioned, and know neither what happened nor that they were
+ * removed. */
 TEST(test_a_node_that_was_offline_for_long_returns)
 {
     struct cluster cluster = {0};
@@ -160,7 +161,7 @@ TEST(test_a_node_that_was_offline_for_long_returns)
     finish(&cluster);
 }
 
-/* All who could have watched the last node say late what was true of its former life. */
+/* All possible observers of the last node send late reports about its previous incarnation. */
 static void report_late(struct cluster *cluster, uint64_t joined, uint64_t boot)
 {
     size_t leader = leader_of(cluster);
@@ -180,7 +181,8 @@ static void report_late(struct cluster *cluster, uint64_t joined, uint64_t boot)
     }
 }
 
-/* It is removed, comes back, after a restart or as it was, and stays. */
+/* A node is removed and rejoins, with or without a restart. Late reports must not remove it
+ * again. */
 static void come_back_to_late_reports(bool restarts, bool knows_joined)
 {
     struct cluster cluster = {0};
@@ -201,13 +203,13 @@ static void come_back_to_late_reports(bool restarts, bool knows_joined)
     uint64_t index = hm_node_view(cluster.nodes[leader_of(&cluster)])->index;
     run_for(&cluster, 2000);
     assert_int_equal(members(&cluster, 3), 7);
-    /* not out and in again */
+    /* The node was not removed and readmitted. */
     assert_int_equal(hm_node_view(cluster.nodes[leader_of(&cluster)])->index, index);
     finish(&cluster);
 }
 
-/* A learner that was silent and removed hears nothing of the leader any more; another control node
- * tells it that it is out. */
+/* A learner that was removed while unresponsive gets no more messages from the leader. Another
+ * control node notifies it of the removal. */
 TEST(test_a_learner_that_was_removed_returns)
 {
     struct cluster cluster = {.rings = 1}; /* it watches no control node */
@@ -215,7 +217,7 @@ TEST(test_a_learner_that_was_removed_returns)
     size_t learner = start(&cluster, "c4", &control_module, false);
     run_for(&cluster, 5000);
     cluster.dead[learner] = true;
-    cluster.configs[learner].addr.port++; /* nobody says that it is not there */
+    cluster.configs[learner].addr.port++; /* drop its packets without a refusal */
     run_for(&cluster, 10000);
     assert_int_equal(members(&cluster, 0), 7);
     cluster.configs[learner].addr.port--;
@@ -244,7 +246,8 @@ static size_t holders_of(const struct cluster *cluster, size_t number)
     return count;
 }
 
-/* It is back from a planned stop, of which some observers knew nothing but that it was away. */
+/* A node returns from a planned stop. Some observers missed the stop notice, and only saw the
+ * node offline. */
 TEST(test_late_reports_of_an_absence)
 {
     for (uint64_t heard = 0; heard < 2; heard++) {
@@ -262,7 +265,7 @@ TEST(test_late_reports_of_an_absence)
     }
 }
 
-/* The streams to a process end with it, long before somebody would probe it again. */
+/* Streams to a process close when it crashes, long before the next probe. */
 TEST(test_a_crash_is_noticed_by_who_holds_a_stream)
 {
     for (size_t victim = 3; victim < 7; victim++) {
@@ -352,7 +355,8 @@ static bool is_suspect(const struct cluster *cluster, size_t consumer, size_t ho
     return hm_catalog_host(hm_node_catalog(cluster->nodes[consumer]), &id)->suspect_until != 0;
 }
 
-/* Nobody can remove it, so consumers are told to prefer others for as long as it is away. */
+/* Without a quorum, the host cannot be removed, so consumers prefer other hosts while it is
+ * offline. */
 TEST(test_suspicion_reaches_consumers)
 {
     struct cluster cluster = {0};
@@ -370,7 +374,7 @@ TEST(test_suspicion_reaches_consumers)
     finish(&cluster);
 }
 
-/* More than an observer tells itself; one that would pass it on is down. */
+/* There are more consumers than an observer notifies directly, and one relay is down. */
 TEST(test_suspicion_reaches_any_number_of_consumers)
 {
     struct cluster cluster = {0};
@@ -412,8 +416,8 @@ TEST(test_an_announcement_is_reported)
     finish(&cluster);
 }
 
-/* The goal is a second from the leader's death to the next committed event, whenever it dies. */
-/* The control node that is asked for the consumers has just died: the next one is asked at once. */
+/* If the control node that is queried for the consumer list has just died, the next control node
+ * is queried immediately. */
 TEST(test_a_report_waits_for_no_dead_control_node)
 {
     for (size_t dead = 0; dead < 3; dead++) {
@@ -463,11 +467,11 @@ TEST(test_without_quorum_a_change_is_pushed)
     hm_ms before = cluster.now;
     const struct hm_change_report *report = announce_on(&cluster, 5, &arena, &message);
     assert_int_equal(report->status, HM_NOT_COMMITTED);
-    assert_true(cluster.now - before < 2100); /* not the whole timeout */
+    assert_true(cluster.now - before < 2100); /* sooner than the full timeout */
     assert_int_equal(report->index, 0);
     assert_int_equal(report->serving[0].served, 2);
     assert_int_equal(instances(&cluster, 4, "api"), 1);
-    /* A control node, whose log lacks it, asks who was told. */
+    /* A control node, whose log lacks the service, queries a consumer that received the push. */
     tell(&cluster, 0,
          &(struct hm_message){.kind = HM_MSG_services_query,
                               .services_query = {.service = hm_name_of("api")}});
@@ -480,7 +484,7 @@ TEST(test_without_quorum_a_change_is_pushed)
     finish(&cluster);
 }
 
-/* What was known stays served, also by a consumer that was restarted and has no peer. */
+/* Known services stay available, even from a restarted consumer without peers. */
 TEST(test_a_consumer_restarts_without_a_quorum)
 {
     struct cluster cluster = {0};
@@ -504,14 +508,15 @@ TEST(test_a_taken_name_is_refused)
     run_for(&cluster, 3000);
     assert_false(hm_node_is_ready(cluster.nodes[twin]));
     assert_int_equal(members(&cluster, 0), 7);
-    /* Its name is free when the first one is gone. */
+    /* The name becomes free when the first node is removed. */
     cluster.dead[5] = true;
     run_for(&cluster, 15000);
     assert_true(hm_node_is_ready(cluster.nodes[twin]));
     finish(&cluster);
 }
 
-/* Everybody names everybody, each itself too, wherever it stands in the list; nobody founds. */
+/* Every node lists all nodes under `join`, including itself at varying positions. No node
+ * bootstraps. */
 TEST(test_a_node_that_awaits_admission_backs_off)
 {
     struct cluster cluster = {0};
@@ -531,7 +536,7 @@ TEST(test_a_node_that_awaits_admission_backs_off)
     finish(&cluster);
 }
 
-/* SIGTERM and a start again, without a quorum: it was a member all along. */
+/* A node restarts after SIGTERM without a quorum, and remains a member throughout. */
 TEST(test_a_restart_needs_no_quorum)
 {
     struct cluster cluster = {0};
@@ -555,8 +560,7 @@ TEST(test_a_restart_needs_no_quorum)
     finish(&cluster);
 }
 
-/* For a while the disk may have room again; then what it does not take is lost, and that is said.
- */
+/* The node waits a while for disk space. It then stops, and reports that unwritten data is lost. */
 TEST(test_a_full_disk_does_not_keep_a_node_from_stopping)
 {
     struct cluster cluster = {0};
@@ -564,7 +568,7 @@ TEST(test_a_full_disk_does_not_keep_a_node_from_stopping)
     for (size_t i = 0; i < 2; i++) {
         bool heals = i == 0;
         size_t late = start(&cluster, heals ? "healing" : "full", &host_module, false);
-        cluster.full[late] = true; /* it cannot note which cluster lets it in */
+        cluster.full[late] = true; /* it cannot persist which cluster admits it */
         run_for(&cluster, 1000);
         hm_node_stop(cluster.nodes[late], cluster.now);
         drain(&cluster, late);
@@ -578,8 +582,8 @@ TEST(test_a_full_disk_does_not_keep_a_node_from_stopping)
     finish(&cluster);
 }
 
-/* A change that a restart would undo is served and committed, and the answer says what is missing.
- * As soon as there is room the same command succeeds. */
+/* A change that could not be persisted is served and committed, but the reply reports the
+ * failure. The same command succeeds once there is space. */
 TEST(test_a_change_that_no_disk_has_is_no_success)
 {
     struct cluster cluster = {0};
@@ -600,9 +604,8 @@ TEST(test_a_change_that_no_disk_has_is_no_success)
     finish(&cluster);
 }
 
-/* A host crashes while its disk is full, or a machine with a full disk is new: it is served.
- * Without a clock the first would have the boot of its former start, which it must not use again.
- */
+/* A host is served even if it crashes with a full disk, or is new and has a full disk. Without a
+ * clock, the crashed host would reuse its previous boot number, which is forbidden. */
 TEST(test_a_full_disk_keeps_no_host_out_of_service)
 {
     struct cluster cluster = {0};
@@ -629,7 +632,8 @@ TEST(test_a_full_disk_keeps_no_host_out_of_service)
     finish(&cluster);
 }
 
-/* A control node that hears no leader learns of no new member, and must not send one away. */
+/* A control node without contact to the leader learns of no new members, and must not reject
+ * them. */
 TEST(test_a_node_that_follows_no_log_refuses_no_new_member)
 {
     struct cluster cluster = {0};
@@ -659,15 +663,15 @@ TEST(test_a_host_is_queried_for_its_checks_anywhere)
     finish(&cluster);
 }
 
-/* The answer was lost, or the leader with it: to all others it is a member, and anybody can say so.
- */
+/* The join reply was lost, possibly with the leader. All other nodes see the node as a member,
+ * and any of them can confirm that. */
 TEST(test_an_admitted_node_is_notified_without_a_quorum)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
     size_t late = start(&cluster, "host-late", &host_module, false);
     run_for(&cluster, 2);
-    cluster.dead[late] = true; /* it has asked */
+    cluster.dead[late] = true; /* its join request has been sent */
     hm_ms until = cluster.now + 200;
     while (members(&cluster, 1) < 8 && cluster.now < until) {
         step(&cluster);
@@ -680,7 +684,7 @@ TEST(test_an_admitted_node_is_notified_without_a_quorum)
     finish(&cluster);
 }
 
-/* kill -9: its streams are reset at once, on whoever has one. */
+/* Simulates kill -9: all streams to the node are reset immediately. */
 static void kill_node(struct cluster *cluster, size_t number)
 {
     cluster->dead[number] = true;
@@ -693,7 +697,7 @@ static void kill_node(struct cluster *cluster, size_t number)
     }
 }
 
-/* Save where two stand for election at once, which is rare: one time in forty. */
+/* The exception is a split vote, which happens about one time in forty. */
 TEST(test_a_dead_leader_is_hardly_noticed)
 {
     size_t twice = 0;
@@ -718,7 +722,7 @@ TEST(test_a_dead_leader_is_hardly_noticed)
     assert_in_range(twice, 0, 1);
 }
 
-/* What the log refuses is offered again, but not as fast as the network carries it. */
+/* A config that the log rejects is resubmitted, but with a delay. */
 TEST(test_a_refused_config_is_not_offered_in_a_loop)
 {
     struct cluster cluster = {0};
@@ -730,7 +734,8 @@ TEST(test_a_refused_config_is_not_offered_in_a_loop)
     finish(&cluster);
 }
 
-/* Its data directory is from before a few starts, and no clock passes them. */
+/* The data directory is several starts old, and no clock lifts the boot number past those
+ * starts. */
 TEST(test_an_older_copy_does_not_query_in_a_loop)
 {
     struct cluster cluster = {0};
@@ -765,7 +770,7 @@ TEST(test_a_node_that_waits_for_changes_is_bounded)
         hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena, &message),
         HM_OK);
     assert_int_equal(message.answer.status, HM_FULL);
-    /* Those that hang up make room. */
+    /* A client that disconnects frees its slot. */
     hm_node_control_closed(cluster.nodes[5], cluster.now, 1);
     run_for(&cluster, 10);
     assert_int_equal(announce_on(&cluster, 5, &arena, &message)->status, HM_OK);
@@ -794,7 +799,7 @@ TEST(test_a_refusal_stays_one_line_of_the_log)
     finish(&cluster);
 }
 
-/* A command for a role that this node has not. */
+/* Sends a command for a role that this node does not have. */
 static void ask_to_forget(struct cluster *cluster, size_t number, const char *answer)
 {
     struct hm_buf bytes = {0};
@@ -817,12 +822,12 @@ TEST(test_what_a_role_does_is_passed_on_to_it)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
-    size_t unknown_peer = start(&cluster, "x1", &control_module, false); /* knows few */
+    size_t unknown_peer = start(&cluster, "x1", &control_module, false); /* knows few members */
     run_for(&cluster, 3000);
     for (size_t i = 0; i < cluster.count; i++) {
         ask_to_forget(&cluster, i, "d");
     }
-    cluster.dead[3] = true; /* a moment ago */
+    cluster.dead[3] = true; /* not detected yet */
     for (size_t i = 0; i < cluster.count; i++) {
         if (!cluster.dead[i]) {
             ask_to_forget(&cluster, i, "d2");

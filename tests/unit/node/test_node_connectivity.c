@@ -1,4 +1,4 @@
-/* Tests of the connections to control nodes, for `hivemind doctor`. */
+/* Tests the checks of connectivity to control nodes that `hivemind doctor` uses. */
 #include "core/node/connectivity.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -7,7 +7,8 @@
 
 enum { HOST = 5, DATAGRAMS = HM_PATH_DATAGRAM | HM_PATH_FULL };
 
-/* The path to the control node with this number, as the host finds it; `*count` of all. */
+/* Returns the host's result for the path to control node `number`. `*count` gets the number of
+ * paths. */
 static struct hm_path path_to(struct cluster *cluster, size_t number, uint32_t *count)
 {
     struct hm_arena arena = {0};
@@ -42,7 +43,8 @@ TEST(test_open)
     finish(&cluster);
 }
 
-/* Each direction by itself: what still comes shows what does not. */
+/* Each direction is tested separately, so the traffic that still arrives reveals what is
+ * blocked. */
 TEST(test_closed)
 {
     static const struct {
@@ -69,7 +71,7 @@ TEST(test_closed)
     }
 }
 
-/* Two who ask at once do not mix their findings. */
+/* The results of two concurrent requests are not mixed. */
 TEST(test_busy)
 {
     struct cluster cluster = {0};
@@ -80,7 +82,7 @@ TEST(test_busy)
     finish(&cluster);
 }
 
-/* Nobody knows who they are yet. */
+/* The node does not know the control nodes yet. */
 TEST(test_before_it_is_admitted)
 {
     struct cluster cluster = {0};

@@ -1,11 +1,11 @@
-/* A consumer whose peers are behind it, or answer late: its state and answers must never go back to
- * an older version. */
+/* Tests a consumer whose peers lag behind it or reply late. The consumer's state and responses
+ * must never regress to an older version. */
 #include "core/node/failure_handling/failure_handling.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
 #include "tests/unit/node/consumer_world.h"
 
-/* Off while its cluster was restored from an older backup. */
+/* The consumer was offline while its cluster was restored from an older backup. */
 TEST(test_a_copy_counts_until_the_cluster_is_reached)
 {
     struct world before;
@@ -57,7 +57,7 @@ TEST(test_a_full_disk_gets_its_copy_later)
     finish(&world);
 }
 
-/* A member that has not heard of the newest host answers the join: it is passed over. */
+/* A join reply from a member that does not know the newest host yet is ignored. */
 TEST(test_no_digest_of_before_is_taken)
 {
     struct world world;
@@ -67,14 +67,14 @@ TEST(test_no_digest_of_before_is_taken)
     let_in(&world, CONTROL_2, HOST_1 - 1, 8);
     assert_int_equal(hm_node_view(world.node)->members_position, 10);
     assert_int_equal(served(&world, HOST_1), 5);
-    PASS_UNTIL(&world, world.join_call != call); /* another is asked */
+    PASS_UNTIL(&world, world.join_call != call); /* it tries another peer */
     let_in(&world, CONTROL_1, HOST_2, 11);
     assert_int_equal(hm_node_view(world.node)->members_position, 11);
     assert_int_equal(served(&world, HOST_1), 5);
     finish(&world);
 }
 
-/* It bootstraps anew, and the peer that it asks is behind it. */
+/* The consumer resynchronizes, and the peer that it queries lags behind it. */
 TEST(test_no_records_of_before_are_taken)
 {
     struct world world;
@@ -85,7 +85,7 @@ TEST(test_no_records_of_before_are_taken)
     uint64_t call = world.pull_call;
     answer_pull(&world, world.pulled_of, 9, 0, 0);
     assert_int_equal(hm_node_view(world.node)->state_position, 10);
-    PASS_UNTIL(&world, world.pull_call != call); /* another is asked */
+    PASS_UNTIL(&world, world.pull_call != call); /* it tries another peer */
     answer_pull(&world, world.pulled_of, 11, 2, 4);
     assert_int_equal(hm_node_view(world.node)->state_position, 11);
     assert_int_equal(served(&world, HOST_1), 5);
@@ -99,7 +99,8 @@ static void await_pull_of_peer(struct world *world, uint64_t last_call)
     PASS_UNTIL(world, world->pull_call != last_call && world->pulled_of == PEER);
 }
 
-/* Too far behind to follow, and so is the peer that it asks while there is no quorum. */
+/* The consumer is too far behind to follow the feed, and so is the peer that it queries while
+ * there is no quorum. */
 TEST(test_records_of_an_abandoned_log_position_are_rejected)
 {
     struct world world;
@@ -126,7 +127,8 @@ TEST(test_records_of_an_abandoned_log_position_are_rejected)
     finish(&world);
 }
 
-/* The control plane was recovered: the peer is in the new epoch too, and has what it had. */
+/* The control plane was recovered. The peer is also in the new epoch, but still has its old
+ * records. */
 TEST(test_no_records_of_an_epoch_left_are_taken)
 {
     struct world world;
@@ -153,7 +155,8 @@ static void refuse_pull(struct world *world)
                              .records_page = {.call = world->pull_call, .status = HM_NOT_READY}});
 }
 
-/* Its peer is new itself when it is asked first, and without a quorum nobody else helps. */
+/* The peer has only just started when it is first queried, and without a quorum there is no
+ * other source. */
 TEST(test_a_peer_is_queried_again)
 {
     struct world world;
@@ -184,8 +187,8 @@ static uint64_t committed(const struct world *world, uint8_t host)
     return state.version.seq;
 }
 
-/* A page takes longer than the time after which another source is asked: the first answer counts,
- * and while a part of it comes nobody else is asked. */
+/* A page takes longer than the timeout for trying another source. The first reply is accepted,
+ * and no other source is queried while parts of that reply are arriving. */
 TEST(test_a_slow_page_counts)
 {
     struct world world;
@@ -208,7 +211,8 @@ TEST(test_a_slow_page_counts)
     finish(&world);
 }
 
-/* Each host is asked for what it has not had committed, and again in case that was lost. */
+/* Each host is queried for its uncommitted config, and the query is repeated in case it was
+ * lost. */
 TEST(test_hosts_are_queried_for_what_is_newer)
 {
     struct world world;
@@ -231,7 +235,8 @@ TEST(test_hosts_are_queried_for_what_is_newer)
     finish(&world);
 }
 
-/* While it waits for its records a host joins and pushes: it was acknowledged, so it is served. */
+/* A host joins and pushes while the consumer waits for its records. The push was acknowledged,
+ * so it must be served. */
 TEST(test_what_is_pushed_during_a_bootstrap_is_served)
 {
     struct world world;
@@ -248,7 +253,7 @@ TEST(test_what_is_pushed_during_a_bootstrap_is_served)
     finish(&world);
 }
 
-/* A neighbour that is behind names a member that has failed since. */
+/* A lagging neighbor reports a member that has since failed. */
 TEST(test_no_member_of_before_is_taken)
 {
     struct world world;
@@ -269,7 +274,7 @@ TEST(test_no_member_of_before_is_taken)
     finish(&world);
 }
 
-/* A host went while it was out: what that one says now waits until it is in again. */
+/* A host left while the consumer was removed. That host's pushes are held until it rejoins. */
 TEST(test_a_node_that_went_meanwhile_counts_no_more)
 {
     struct world world;
@@ -290,8 +295,9 @@ static uint8_t place_served(const struct world *world)
     return found ? found->config->addresses[0].addr.ip[3] : 0;
 }
 
-/* While it was out a lite host ended and began anew elsewhere, under the version that it had or, as
- * its clock was set back, an older one. What was committed and pushed before is of no use. */
+/* While the consumer was removed, a lite client stopped and restarted elsewhere, with the same
+ * version or, after its clock was turned back, an older version. Earlier committed and pushed
+ * configs are obsolete. */
 TEST(test_a_lite_host_may_have_begun_again_meanwhile)
 {
     struct world world;
@@ -320,8 +326,8 @@ TEST(test_a_lite_host_may_have_begun_again_meanwhile)
     finish(&world);
 }
 
-/* An event and a question come in one turn: the answer is as of before it, and says so, or who asks
- * would never hear of the event. */
+/* An event and a query arrive in the same iteration. The reply reflects the state before the
+ * event and must carry that position, or the requester would miss the event. */
 TEST(test_a_served_copy_matches_its_log_position)
 {
     struct world world;
@@ -357,7 +363,7 @@ static void ask_to_join(struct world *world, const struct hm_member *member)
                              .join = {.call = 1, .member = *member, .cluster = CLUSTER}});
 }
 
-/* Is control node 1 looked for at this address, by those that know its first one? */
+/* Returns true if lookups of control node 1's original address now lead to `addr`. */
 static bool is_sought_at(const struct world *world, const struct hm_addr *addr)
 {
     struct hm_peer known = {member_of(CONTROL_1, 0).id, addr_at(CONTROL_1)};
@@ -365,7 +371,7 @@ static bool is_sought_at(const struct world *world, const struct hm_addr *addr)
     return hm_addr_equal(&found.addr, addr);
 }
 
-/* Control nodes are replaced by new ones for years, and each has asked this node once. */
+/* Control nodes are replaced over the years, and each has contacted this node once. */
 TEST(test_new_addresses_are_noted_for_ever)
 {
     struct world world;
@@ -413,7 +419,8 @@ TEST(test_a_control_node_moves_back)
     finish(&world);
 }
 
-/* Each join has several answers, as control nodes without a leader pass it on to each other. */
+/* Each join gets several replies, because control nodes without a leader forward it to each
+ * other. */
 TEST(test_more_answers_are_no_reason_to_query_more)
 {
     struct world world;
@@ -435,8 +442,8 @@ TEST(test_more_answers_are_no_reason_to_query_more)
     finish(&world);
 }
 
-/* A control node catches up within seconds. After that the node was told false events, and goes
- * back to what the control plane knows. */
+/* A lagging control node catches up within seconds. If the gap lasts longer, this node has
+ * received forged events, and reverts to the control plane's state. */
 TEST(test_a_control_plane_behind_this_node)
 {
     struct world world;
@@ -453,8 +460,9 @@ TEST(test_a_control_plane_behind_this_node)
     finish(&world);
 }
 
-/* It bootstraps anew, and the records come in two pages. Who is told of a change meanwhile finds
- * all that was there; whoever bootstraps too is told to ask another. */
+/* The consumer resynchronizes, and the records arrive in two pages. Meanwhile, change
+ * notifications still see all old records, and peers that are also synchronizing are directed to
+ * a different source. */
 TEST(test_what_was_there_is_served_until_the_new_is_whole)
 {
     struct world world;
@@ -481,8 +489,8 @@ TEST(test_what_was_there_is_served_until_the_new_is_whole)
     finish(&world);
 }
 
-/* The event of a recovery comes by both feeds. By one of them it may be here first, before the last
- * that was committed until then has come by the other. */
+/* The recovery event arrives through both feeds. It may arrive through one feed before the last
+ * earlier event has arrived through the other. */
 TEST(test_a_recovery_skips_nothing)
 {
     struct hm_message failed = {
@@ -528,8 +536,8 @@ TEST(test_a_recovery_skips_nothing)
     }
 }
 
-/* The control plane is recovered while a new consumer waits for its records: nobody answers from
- * none. */
+/* The control plane is recovered while a new consumer waits for its records. The consumer must
+ * not serve an empty state. */
 TEST(test_a_recovery_makes_nothing_whole)
 {
     struct world world;
@@ -549,7 +557,7 @@ TEST(test_a_recovery_makes_nothing_whole)
     finish(&world);
 }
 
-/* Does a hint about the first host make it a suspect? */
+/* Returns true if a hint about the first host makes that host a suspect. */
 static bool hint_counts(struct world *world, uint8_t from, uint64_t incarnation)
 {
     struct hm_id target = peer_id(HOST_1);
@@ -565,12 +573,12 @@ static bool hint_counts(struct world *world, uint8_t from, uint64_t incarnation)
     return counts;
 }
 
-/* Members watch each other: what a device with the key says of a host is no reason to avoid it, nor
- * what would be of another life of that. */
+/* Hints are accepted only from members. A hint from a lite client that has the key, or about a
+ * different boot of the host, is ignored. */
 TEST(test_hints_are_of_members)
 {
     struct world world;
-    const uint64_t boot = UINT64_C(1) << 32; /* of all */
+    const uint64_t boot = UINT64_C(1) << 32; /* the boot of every member */
     start_serving(&world);
     PASS_UNTIL(&world, world.pull_call);
     assert_true(hint_counts(&world, HOST_2, boot + 3));
@@ -590,12 +598,13 @@ TEST(test_hints_are_of_members)
     finish(&world);
 }
 
-/* Whoever has the cluster key can tell an event by datagram in another's name. A minute later a
- * control node is asked once more. Then another consumer, which may have been told the same, counts
- * no more. */
+/* Anyone with the cluster key can send an event datagram under another node's identity. A minute
+ * later, the consumer verifies the event with a control node. After a mismatch, it no longer
+ * trusts other consumers, which may have received the same event. */
 TEST(test_false_events_are_detected)
 {
-    static const bool knows_another[] = {true, false}; /* the control plane, at that position */
+    /* The control plane has a different event at that position. */
+    static const bool knows_another[] = {true, false};
     for (size_t i = 0; i < 2; i++) {
         struct world world;
         start_serving(&world);
@@ -625,7 +634,7 @@ TEST(test_false_events_are_detected)
     }
 }
 
-/* A frame that does not name its receiver may be a recording. */
+/* A frame that does not identify its receiver may be a replay. */
 TEST(test_frames_that_name_no_node)
 {
     struct world world;
@@ -644,7 +653,7 @@ TEST(test_frames_that_name_no_node)
     finish(&world);
 }
 
-/* Whoever has the cluster key can send a keepalive with any id. */
+/* Anyone with the cluster key can send a keepalive with any id. */
 TEST(test_no_keepalive_changes_the_services_of_a_member)
 {
     struct world world;
@@ -665,7 +674,7 @@ TEST(test_no_keepalive_changes_the_services_of_a_member)
     finish(&world);
 }
 
-/* A DNS server would build all its zones again, each ten minutes or when a forged probe asks. */
+/* Otherwise, a DNS server would rebuild all its zones every ten minutes, or on a forged probe. */
 TEST(test_the_same_members_again_reload_nothing)
 {
     struct world world;

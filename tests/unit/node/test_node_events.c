@@ -1,4 +1,4 @@
-/* User events in whole nodes: they reach the roles of each node. */
+/* Tests that user events reach the roles on every node. */
 #include "core/state/state.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -50,7 +50,7 @@ TEST(test_every_role_is_notified_of_events_once_and_in_order)
         before[i] = strlen(told_to(&cluster, i));
     }
     assert_int_equal(emit_on(&cluster, 5, "a", 512), HM_OK); /* a host */
-    assert_int_equal(emit_on(&cluster, 0, "b", 0), HM_OK);   /* of the control plane */
+    assert_int_equal(emit_on(&cluster, 0, "b", 0), HM_OK);   /* a control node */
     cluster.dead[6] = true;
     run_for(&cluster, 10000);
     assert_int_equal(emit_on(&cluster, 3, "c", 0), HM_OK); /* a consumer */
@@ -58,7 +58,7 @@ TEST(test_every_role_is_notified_of_events_once_and_in_order)
     for (size_t i = 0; i < 6; i++) {
         assert_string_equal(told_to(&cluster, i) + before[i], "ab-c");
     }
-    /* What a control node reads again in its log when it starts is no news. */
+    /* Events that a control node replays from its log at startup are not delivered again. */
     hm_node_free(cluster.nodes[1]);
     boot(&cluster, 1);
     run_for(&cluster, 5000);
@@ -109,7 +109,7 @@ TEST(test_what_cannot_be_emitted_is_refused)
     finish(&cluster);
 }
 
-/* Events with the names first, first + 1, ..: 26 of them, again and again. */
+/* Emits events named first, first + 1 and so on, cycling through 26 names. */
 static void emit_many(struct cluster *cluster, char first, size_t count)
 {
     static const uint8_t data[HM_USER_EVENT_DATA_BYTES_MAX];
@@ -125,11 +125,11 @@ static void emit_many(struct cluster *cluster, char first, size_t count)
     }
 }
 
-/* One node hears nothing for a while, and then more is emitted than its neighbours hold. */
+/* Isolates one node for a while, and emits more events than its neighbors retain. */
 static void miss(struct cluster *cluster, size_t number, hm_ms silent, char first, size_t count)
 {
     cluster->dead[number] = true;
-    cluster->configs[number].addr.port++; /* nobody says that it is not there */
+    cluster->configs[number].addr.port++; /* drop its packets without a refusal */
     run_for(cluster, silent);
     emit_many(cluster, first, count);
     cluster->configs[number].addr.port--;
@@ -146,7 +146,8 @@ static void expect_told(struct cluster *cluster, size_t number, char first, size
     assert_non_null(strstr(told_to(cluster, number), emitted));
 }
 
-/* So short that it stays a member; so long that it is let in anew. */
+/* Tests an outage so short that the node stays a member, and an outage so long that it must
+ * rejoin. */
 TEST(test_a_node_that_skips_ahead_receives_emitted_events)
 {
     struct cluster cluster = {0};
@@ -158,7 +159,7 @@ TEST(test_a_node_that_skips_ahead_receives_emitted_events)
     finish(&cluster);
 }
 
-/* The control plane does not hold all of it either. */
+/* The control plane does not retain all the events either. */
 TEST(test_a_node_that_skips_too_far_is_warned)
 {
     struct cluster cluster = {0};
@@ -171,7 +172,7 @@ TEST(test_a_node_that_skips_too_far_is_warned)
     finish(&cluster);
 }
 
-/* It is sent a snapshot, for the log was cut meanwhile. */
+/* The node receives a snapshot, because the log was compacted meanwhile. */
 TEST(test_a_control_node_that_skips_ahead_is_notified)
 {
     struct cluster cluster = {0};

@@ -1,6 +1,6 @@
-/* A node with hostile peers: every message of the table with random content, from every class of
- * sender. The node must neither abort nor leak memory. Also a member that sends requests under the
- * identity of other nodes, without any middleware: these must be refused. */
+/* Tests a node against hostile peers, which send every message type with random content, as
+ * every class of sender. The node must neither abort nor leak memory. Also tests that requests
+ * from a member that impersonates other nodes are rejected, even without any middleware. */
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
@@ -40,7 +40,7 @@ struct victim {
     uint64_t cluster;
     uint64_t join_call;
     uint64_t reach_call;
-    size_t replies; /* over the control socket */
+    size_t replies; /* number of replies on the control socket */
     struct hm_random random;
     const struct hm_module *modules[1];
 };
@@ -61,7 +61,7 @@ static struct hm_member friend_of(uint8_t number)
     return member;
 }
 
-/* The call of the join, for the one who lets it in. */
+/* Records the call id of the victim's join request, for the reply that admits the victim. */
 static void note_join(struct victim *victim, struct hm_bytes payload)
 {
     struct hm_reader in = hm_reader_of(payload);
@@ -127,7 +127,7 @@ static void pass(struct victim *victim, hm_ms duration)
     }
 }
 
-/* The first join authorizes the key, and the second is answered. */
+/* The first join authorizes the key, and the second join gets the reply. */
 static void ask_to_join(struct victim *victim, uint8_t number, const struct hm_member *member)
 {
     for (unsigned attempt = 0; attempt < 2; attempt++) {
@@ -135,7 +135,7 @@ static void ask_to_join(struct victim *victim, uint8_t number, const struct hm_m
     }
 }
 
-/* The leader probes whoever asks to be let in, or is elsewhere now. */
+/* Replies to the probes that the leader sends to a node that joins or has changed its address. */
 static void answer_probes(struct victim *victim, uint8_t number)
 {
     for (unsigned stream = 0; stream < 2; stream++) {
@@ -205,7 +205,7 @@ static void start(struct victim *victim, const struct hm_module *module, uint64_
     hm_buf_fini(&error);
 }
 
-/* Requests and events travel inside of others. */
+/* Requests and events are nested inside other messages. */
 static void nest(struct victim *victim, struct hm_message *message, struct hm_arena *arena)
 {
     static const enum hm_message_kind inner[] = {
@@ -227,7 +227,7 @@ static void nest(struct victim *victim, struct hm_message *message, struct hm_ar
         message->submit.request = view;
         message->submit.session = friend_of(1).id;
     } else if (message->kind == HM_MSG_feed_event) {
-        /* The next one, so that it is believed. */
+        /* Use the next index, so that the event is accepted. */
         const struct hm_view *known = hm_node_view(victim->node);
         bool members = inner[which] <= HM_MSG_epoch_raised;
         message->feed_event.feed = members ? 0 : 1;
@@ -254,10 +254,10 @@ static void say_everything(struct victim *victim)
             struct hm_buf bytes = {0};
             hm_message_generate(&victim->random, kind, &arena, &message);
             nest(victim, &message, &arena);
-            /* The last one is a stranger. */
+            /* The last sender is not a member. */
             say(victim, (uint8_t)hm_random_between(&victim->random, 1, FRIENDS + 1), &message);
             hm_message_encode(&bytes, &message);
-            if (kind != HM_MSG_leave) { /* which the control socket may ask for */
+            if (kind != HM_MSG_leave) { /* a local client may stop the node */
                 hm_node_control(victim->node, victim->now, round, hm_buf_view(&bytes));
             }
             drain(victim);
@@ -290,7 +290,7 @@ TEST(test_a_consumer_survives_everything)
     }
 }
 
-/* ---- who speaks for whom ---- */
+/* ---- impersonation ---- */
 
 static void submit(struct victim *victim, uint8_t from, uint8_t session,
                    const struct hm_message *request)
@@ -309,7 +309,7 @@ static void submit(struct victim *victim, uint8_t from, uint8_t session,
     pass(victim, 50);
 }
 
-/* How many events came of it. */
+/* Submits a request, and returns the number of events that it caused. */
 static uint64_t events_of(struct victim *victim, uint8_t from, uint8_t session,
                           const struct hm_message *request)
 {
@@ -318,7 +318,7 @@ static uint64_t events_of(struct victim *victim, uint8_t from, uint8_t session,
     return hm_node_view(victim->node)->index - before;
 }
 
-/* Friend 6 is a host, which carries no state. */
+/* Adds friend 6 as a host, which does not replicate the state. */
 static void add_host(struct victim *victim)
 {
     struct hm_label role = {hm_name_of("host")};
@@ -430,7 +430,7 @@ TEST(test_a_node_survives_every_class_of_sender)
 
 /* ---- permissions ---- */
 
-/* The host config of friend 3 with a version that rises. */
+/* Returns a host config for friend 3, with an increasing version. */
 static struct hm_message host_of_3(struct hm_buf *config)
 {
     static uint64_t seq;
@@ -443,9 +443,8 @@ static struct hm_message host_of_3(struct hm_buf *config)
     return request;
 }
 
-/* The first config of a host is another record of its place. */
+/* A host's first config also creates its address record. */
 #define HOST_EVENTS 2
-/* A consumer that moves is another member and another record of scope consumers. */
 
 static struct hm_message write_of(struct hm_change *change)
 {
@@ -457,8 +456,8 @@ static struct hm_message write_of(struct hm_change *change)
                                .request_write = {.changes = change, .changes_count = 1}};
 }
 
-/* What a node sends waits until it has read the frame, so a few bytes must not make it gigabytes.
- */
+/* A node's replies are queued until it has read the whole frame, so a small frame must not cause
+ * gigabytes of replies. */
 TEST(test_a_frame_of_pulls_takes_little_memory)
 {
     static const uint8_t data[512];
@@ -493,7 +492,8 @@ TEST(test_a_frame_of_pulls_takes_little_memory)
     hm_node_free(victim.node);
 }
 
-/* A control node keeps a question that it passes on, and the asker can choose one who is silent. */
+/* A control node stores each request that it forwards, and the requester can pick an
+ * unresponsive target. */
 TEST(test_requests_that_wait_have_a_limit_in_bytes)
 {
     static const uint8_t body[1u << 19];
@@ -522,11 +522,12 @@ TEST(test_a_member_cannot_impersonate_another)
     moved.request_join.member.addr.port = 66;
     const struct hm_message *of_3[] = {&host, &leave, &moved};
     for (size_t i = 0; i < 3; i++) {
-        assert_int_equal(events_of(&victim, 1, 1, of_3[i]), 0); /* about another */
-        assert_int_equal(events_of(&victim, 1, 3, of_3[i]), 0); /* as another */
-        assert_int_equal(events_of(&victim, 2, 1, of_3[i]), 0); /* passed on, about another */
+        assert_int_equal(events_of(&victim, 1, 1, of_3[i]), 0); /* about another node */
+        assert_int_equal(events_of(&victim, 1, 3, of_3[i]), 0); /* as another node */
+        assert_int_equal(events_of(&victim, 2, 1, of_3[i]), 0); /* forwarded, about another node */
     }
-    /* The control plane passes on what is the session's own, and anyone says it directly. */
+    /* A request about the session's own node is accepted, whether it is forwarded by a control
+     * node or sent directly. */
     assert_int_equal(events_of(&victim, 2, 3, &host), HOST_EVENTS);
     host = host_of_3(&config);
     assert_int_equal(events_of(&victim, 3, 3, &host), 1);
@@ -581,7 +582,7 @@ TEST(test_roles_limit_what_is_submitted)
     struct hm_message found = {.kind = HM_MSG_request_bootstrap};
     assert_int_equal(events_of(&victim, 6, 6, &write), 0);
     assert_int_equal(events_of(&victim, 1, 1, &write), 1);
-    /* Who has failed is for the leader to say, from what the observers report. */
+    /* Only the leader may declare a member failed, based on the observers' reports. */
     for (uint8_t from = 1; from <= 6; from++) {
         assert_int_equal(events_of(&victim, from, from, &fail), 0);
         assert_int_equal(events_of(&victim, from, from, &found), 0);
@@ -597,16 +598,16 @@ TEST(test_joins_and_commands_of_others)
     uint64_t before = hm_node_view(victim.node)->index;
     struct hm_message moved = {.kind = HM_MSG_join, .join = {.call = 2, .member = friend_of(3)}};
     moved.join.member.addr.ip[3] = 66;
-    say(&victim, 1, &moved); /* a member, for another */
+    say(&victim, 1, &moved); /* a member, on behalf of another */
     moved.join.hops = 1;
-    say(&victim, 66, &moved); /* passed on by a stranger */
+    say(&victim, 66, &moved); /* forwarded by a non-member */
     say(&victim, 1, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 3}});
     pass(&victim, 150);
     assert_int_equal(hm_node_view(victim.node)->index, before);
     moved.join.hops = 0;
     say(&victim, 3, &moved);
     answer_probes(&victim, 3);
-    pass(&victim, 300); /* somebody may answer at its old address */
+    pass(&victim, 300); /* its old address may still respond */
     assert_int_equal(hm_node_view(victim.node)->index, before);
     struct hm_message same = {.kind = HM_MSG_moved_reply, .moved_reply = {2, true}};
     say(&victim, 1, &same);
@@ -621,7 +622,7 @@ TEST(test_joins_and_commands_of_others)
     pass(&victim, 1000); /* nobody has answered there */
     struct hm_id third = friend_of(3).id;
     assert_int_equal(hm_members_find(&hm_node_view(victim.node)->members, &third)->addr.ip[3], 66);
-    /* Its roles are taken from itself, not from who passes its join on. */
+    /* A node's roles come from the node itself, not from the member that forwards its join. */
     struct hm_label role = {hm_name_of("host")};
     struct hm_message roles = {.kind = HM_MSG_join, .join = {3, friend_of(2), .hops = 1}};
     before = hm_node_view(victim.node)->index;
@@ -636,7 +637,7 @@ TEST(test_joins_and_commands_of_others)
     hm_node_free(victim.node);
 }
 
-/* Failures of others are not hidden for an hour by a plain host's word. */
+/* A plain host cannot hide another node's failure for an hour by announcing its stop. */
 TEST(test_stops_that_others_announce)
 {
     struct victim victim;
@@ -652,13 +653,13 @@ TEST(test_stops_that_others_announce)
     hm_node_free(victim.node);
 }
 
-/* `submitted` ends a submit. Of what else a node has asked for it says nothing: whoever wanted that
- * is answered all the same. */
+/* A `submitted` message completes only a submit call. The node's other calls are unaffected, and
+ * their clients still get a reply. */
 TEST(test_submitted_ends_nothing_else)
 {
     struct victim victim;
     struct hm_buf command = {0};
-    uint64_t first_call = UINT64_C(1) << 32; /* those of its first boot come after it */
+    uint64_t first_call = UINT64_C(1) << 32; /* call ids of the first boot start here */
     start(&victim, &control_module, 4, 1);
     hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_log_read,
                                                      .log_read = {.name = hm_name_of("none")}});
@@ -685,7 +686,7 @@ static size_t logged(struct hm_node *node)
     return lines;
 }
 
-/* One peer fills the log neither of the machine nor for the others. */
+/* One peer can neither fill the machine's log nor crowd out the log lines about other peers. */
 TEST(test_the_log_is_not_filled)
 {
     struct victim victim = {0};

@@ -1,4 +1,4 @@
-/* Many nodes that join at once: the leader commits them together. */
+/* Tests joins, including concurrent joins that the leader commits in one batch. */
 #include "core/base/hash.h"
 #include "core/node/control/join_requests.h"
 #include "core/node/member/joining.h"
@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Asks a node something; the answer is read into the arena. */
+/* Sends a query to a node, and returns the reply, allocated in `arena`. */
 static struct hm_message ask(struct cluster *cluster, size_t number, enum hm_message_kind query,
                              enum hm_message_kind reply, struct hm_arena *arena)
 {
@@ -22,7 +22,7 @@ static struct hm_message ask(struct cluster *cluster, size_t number, enum hm_mes
     return message;
 }
 
-/* Of the event log. */
+/* Returns the number of entries in the event log. */
 static uint64_t entries(struct cluster *cluster)
 {
     struct hm_arena arena = {0};
@@ -45,7 +45,7 @@ static void expect_refused(struct cluster *cluster, size_t number, const char *w
     hm_arena_fini(&arena);
 }
 
-/* Consumers, which write nothing of their own into the log. */
+/* Starts consumers, which write nothing of their own to the log. */
 static void start_many(struct cluster *cluster, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -55,7 +55,7 @@ static void start_many(struct cluster *cluster, size_t count)
     }
 }
 
-/* The first goes by itself, for nobody else was there yet. */
+/* The first join is committed alone, because no other join is waiting yet. */
 TEST(test_a_batch_is_admitted_with_one_commit)
 {
     struct cluster cluster = {0};
@@ -68,7 +68,8 @@ TEST(test_a_batch_is_admitted_with_one_commit)
     finish(&cluster);
 }
 
-/* Each asks once more, by itself, and hears its own reason; the others do not wait for that. */
+/* Each rejected node retries individually and gets its own error. The other nodes do not wait
+ * for that. */
 TEST(test_a_node_that_is_refused_in_a_crowd_learns_why)
 {
     struct cluster cluster = {0};
@@ -86,7 +87,8 @@ TEST(test_a_node_that_is_refused_in_a_crowd_learns_why)
     finish(&cluster);
 }
 
-/* Whoever stands under join: may be dead when a node comes back; it knows others from before. */
+/* The nodes under `join` may be dead when a node restarts, so the node also tries the peers that
+ * it knew before. */
 TEST(test_a_restarted_node_queries_its_known_peers)
 {
     struct cluster cluster = {0};
@@ -102,8 +104,8 @@ TEST(test_a_restarted_node_queries_its_known_peers)
     finish(&cluster);
 }
 
-/* No control node lives, and none comes back: a consumer gets in by its peer and serves what that
- * one has, also after a power cut, and though the peer came later than itself. */
+/* All control nodes are permanently down. A consumer joins through its peer and serves the
+ * peer's data, even after a power failure, and even if the peer joined later. */
 TEST(test_a_consumer_queries_its_peer)
 {
     struct cluster cluster = {0};
@@ -121,8 +123,8 @@ TEST(test_a_consumer_queries_its_peer)
     finish(&cluster);
 }
 
-/* Where a directory may be that of a node which was renamed, one that was copied to another machine
- * makes another node, and takes nothing from the first. */
+/* A data directory may belong to a renamed node. A copy of the directory on another machine must
+ * become a new node, and take nothing from the original. */
 TEST(test_a_copy_is_another_node)
 {
     struct cluster cluster = {0};
@@ -139,7 +141,7 @@ TEST(test_a_copy_is_another_node)
     cluster.configs[copy].key_seed[1] = 1; /* a node generates a new seed at each start */
     cluster.configs[copy].name = hm_name_of("other");
     cluster.dead[copy] = true;
-    run_for(&cluster, 40000); /* its former self is removed */
+    run_for(&cluster, 40000); /* its previous identity is removed */
     boot(&cluster, copy);
     run_for(&cluster, 3000);
     assert_int_equal(members(&cluster, 0), 8);
@@ -147,8 +149,8 @@ TEST(test_a_copy_is_another_node)
     finish(&cluster);
 }
 
-/* A container without a volume, or a node whose data directory is another one now: its former self
- * has said that it stops, and nobody else can be at its address. */
+/* Models a container without a volume, or a node with a new data directory. The previous
+ * instance announced its stop, and no other node can have the same address. */
 TEST(test_a_node_that_lost_its_disk_takes_its_name_back)
 {
     for (size_t number = 3; number < 7; number += 2) { /* a consumer, a host */
@@ -161,7 +163,7 @@ TEST(test_a_node_that_lost_its_disk_takes_its_name_back)
         hm_node_free(cluster.nodes[number]);
         cluster.dead[number] = true;
         hm_buf_clear(&cluster.identities[number]);
-        /* Somebody else with its name is refused as ever. */
+        /* A different node with the same name is still rejected. */
         size_t other = start(&cluster, number == 3 ? "d1" : "h1", &dns_module, false);
         run_for(&cluster, 100);
         expect_refused(&cluster, other, "is in use by the member at");
@@ -175,8 +177,8 @@ TEST(test_a_node_that_lost_its_disk_takes_its_name_back)
     }
 }
 
-/* A firewall in front of a joiner: it learns which protocol is missing, no member comes and goes,
- * and it is in soon after the firewall lets it through. Also a control node. */
+/* A firewall blocks a joining node of any role. The node learns which protocol is blocked,
+ * membership does not flap, and the node joins soon after the firewall opens. */
 TEST(test_a_node_that_is_not_reached_stays_out)
 {
     const struct hm_module *modules[] = {&host_module, &dns_module, &control_module};
@@ -197,8 +199,8 @@ TEST(test_a_node_that_is_not_reached_stays_out)
         run_for(&cluster, 8000);
         assert_int_equal(members(&cluster, 0), 2);
         assert_int_equal(members(&cluster, 1), 2);
-        /* It restarts behind a firewall without TCP. Nobody probes a member, but others watch it.
-         */
+        /* The member restarts behind a firewall that blocks TCP. Members get no reachability
+         * probe, but other nodes observe them. */
         cluster.no_streams[1] = true;
         hm_node_free(cluster.nodes[1]);
         boot(&cluster, 1);
@@ -208,7 +210,8 @@ TEST(test_a_node_that_is_not_reached_stays_out)
     }
 }
 
-/* A real node that hears no datagram sends none that counts, so the leader cannot tell it why. */
+/* A real node that receives no datagrams sends no valid datagrams either, so the leader cannot
+ * report the cause to it. */
 TEST(test_a_node_that_is_reached_over_tcp_alone_names_udp)
 {
     struct cluster cluster = {.seed = 5};
@@ -221,8 +224,8 @@ TEST(test_a_node_that_is_reached_over_tcp_alone_names_udp)
     finish(&cluster);
 }
 
-/* An answer that comes to a former leader is no question to it: the two would ask each other, and
- * the joiner, without end. */
+/* A former leader must not treat a reply as a request, or the two nodes would query each other
+ * and the joiner forever. */
 TEST(test_only_the_leader_has_a_joiner_looked_for)
 {
     struct cluster cluster = {0};
@@ -241,8 +244,7 @@ TEST(test_only_the_leader_has_a_joiner_looked_for)
     finish(&cluster);
 }
 
-/* The usual firewall lets in nothing that was not asked for, so also no reason why the join failed.
- */
+/* A typical firewall blocks all unsolicited traffic, including the reason why the join failed. */
 TEST(test_a_node_without_replies_reports_the_firewall)
 {
     struct cluster cluster = {.seed = 5};
@@ -260,16 +262,16 @@ TEST(test_a_node_without_replies_reports_the_firewall)
     hm_node_stream_up(cluster.nodes[1], cluster.now, &first);
     run_for(&cluster, 12000);
     expect_refused(&cluster, 1, "no response arrives on port 9610");
-    assert_true(cluster.unreached > 0); /* the leader's log has it, too */
+    assert_true(cluster.unreached > 0); /* the leader logs it too */
     cluster.no_datagrams[1] = cluster.no_streams[1] = false;
     run_for(&cluster, 8000);
     assert_int_equal(members(&cluster, 1), 2);
     finish(&cluster);
 }
 
-/* A machine is cloned with its disk and its name, and both run: whoever has the place keeps it,
- * also over a restart. Once the original is off, the copy may have it; so may a machine that has
- * moved. */
+/* A machine is cloned with its disk and name, and both copies run. The current member keeps its
+ * membership, even across a restart. Once the original is off, the clone may take over, as may a
+ * machine that has moved. */
 TEST(test_a_copy_does_not_replace_the_original)
 {
     const struct hm_module *modules[] = {&host_module, &dns_module};
@@ -302,8 +304,8 @@ TEST(test_a_copy_does_not_replace_the_original)
     }
 }
 
-/* The datagrams of the leader are filtered, with others who could lead and without. Whatever
- * becomes of its place, it does not come and go. */
+/* The leader's datagrams are filtered, with and without other possible leaders. In either case,
+ * its membership must not flap. */
 TEST(test_a_leader_without_datagrams_does_not_flap)
 {
     for (size_t controls = 1; controls <= 3; controls += 2) {
@@ -329,9 +331,9 @@ TEST(test_a_leader_without_datagrams_does_not_flap)
     }
 }
 
-/* The leader, and who leads after it, reach a host that the other members do not: its firewall lets
- * only the control nodes through. It is removed once and stays out, also when it is restarted,
- * until the firewall is right. */
+/* A host's firewall admits only the control nodes, so every leader reaches the host but other
+ * members do not. The host is removed once, and stays removed, even across restarts, until the
+ * firewall is fixed. */
 TEST(test_whom_only_the_leader_reaches_stays_out)
 {
     for (size_t restarts = 0; restarts < 2; restarts++) {
@@ -367,8 +369,8 @@ TEST(test_whom_only_the_leader_reaches_stays_out)
     }
 }
 
-/* Most machines go down in order, and mean to come back. The first one that does has another
- * address: it waits for none of the others. */
+/* Most machines shut down gracefully. The first to return has a new address, and does not wait
+ * for the others. */
 TEST(test_a_moved_node_does_not_wait_for_offline_nodes)
 {
     struct cluster cluster = {.seed = 11};
@@ -393,7 +395,7 @@ TEST(test_a_moved_node_does_not_wait_for_offline_nodes)
     finish(&cluster);
 }
 
-/* A loose cable: each time a host is back it is let in, however often that happens. */
+/* Models a loose cable. A host is readmitted every time it returns, however often that happens. */
 TEST(test_a_node_that_is_partitioned_again_and_again_is_admitted)
 {
     struct cluster cluster = {.seed = 10};

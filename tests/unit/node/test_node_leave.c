@@ -1,4 +1,4 @@
-/* Nodes that leave: hosts, consumers and voters, also without a control plane that confirms it. */
+/* Tests hosts, consumers and voters that leave, even if no control plane confirms the leave. */
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/outgoing_requests.h"
 #include "tests/unit/node_cluster.h"
@@ -16,7 +16,7 @@ static void leave(struct cluster *cluster, size_t number)
     cluster->dead[number] = true;
 }
 
-/* What `status` says under a key. */
+/* Returns the value of a `status` field. */
 static int fact_of(struct cluster *cluster, size_t number, const char *key)
 {
     struct hm_arena arena = {0};
@@ -67,8 +67,8 @@ static void expect_advice(struct cluster *cluster, size_t number, const char *pa
     assert_non_null(strstr(verdict_of(cluster, number).text, part));
 }
 
-/* With one of three voters gone the next failure stops all changes: every control node says so
- * until another one has taken its place. */
+/* With one of three voters lost, the next failure would block all changes. Every control node
+ * reports this until the voter is replaced. */
 TEST(test_a_lost_voter_is_named)
 {
     struct cluster cluster = {0};
@@ -96,7 +96,8 @@ TEST(test_a_lost_voter_is_named)
     finish(&cluster);
 }
 
-/* A control node leaves while another one is away for good: the one that is left goes on alone. */
+/* One control node leaves while a second is permanently lost. The remaining node continues
+ * alone. */
 TEST(test_a_voter_leaves_while_another_is_lost)
 {
     struct cluster cluster = {0};
@@ -113,8 +114,8 @@ TEST(test_a_voter_leaves_while_another_is_lost)
     finish(&cluster);
 }
 
-/* A voter that is started again without role control has its vote until another control node can
- * take it. */
+/* A voter that restarts without the control role keeps its vote until another control node can
+ * replace it. */
 TEST(test_a_voter_without_its_role_is_replaced)
 {
     struct cluster cluster = {0};
@@ -142,12 +143,12 @@ TEST(test_a_voter_without_its_role_is_replaced)
     assert_int_equal(fact_of(&cluster, leader, "control.learners"), 0);
     cluster.dead[3 - leader - changed] = true;
     run_for(&cluster, 5000);
-    assert_int_equal(members(&cluster, fresh), 7); /* the two that are left have committed that */
+    assert_int_equal(members(&cluster, fresh), 7); /* committed by the two remaining voters */
     finish(&cluster);
 }
 
-/* A learner may get a vote just when the voter that it replaces comes back. Four voters survive no
- * more failures than three, and need one more for a quorum. */
+/* A learner may be promoted just as the voter that it replaces returns. Four voters tolerate no
+ * more failures than three, and need a larger quorum. */
 TEST(test_an_even_number_of_voters_ends)
 {
     struct cluster cluster = {0};
@@ -180,7 +181,8 @@ TEST(test_any_node_can_leave)
     finish(&cluster);
 }
 
-/* One voter and one learner, for there are never two: the learner takes over. */
+/* There are never exactly two voters, so this cluster has one voter and one learner, which takes
+ * over. */
 TEST(test_the_only_voter_can_leave)
 {
     struct cluster cluster = {0};
@@ -197,8 +199,8 @@ TEST(test_the_only_voter_can_leave)
     finish(&cluster);
 }
 
-/* A learner whose only voter is dead has nobody who could let it in again: it remains a member, and
- * goes on with what it serves. */
+/* A learner whose only voter is dead could never be readmitted, so it remains a member and keeps
+ * serving. */
 TEST(test_a_learner_without_voters_remains_a_member)
 {
     struct cluster cluster = {0};
@@ -235,7 +237,7 @@ TEST(test_not_all_control_nodes_can_leave_at_once)
     finish(&cluster);
 }
 
-/* However many hosts have left before, a voter that leaves is no voter any more. */
+/* A voter that leaves loses its vote, regardless of how many hosts left before it. */
 TEST(test_leaves_of_hosts_hide_no_voter)
 {
     struct cluster cluster = {0};
@@ -254,7 +256,8 @@ TEST(test_leaves_of_hosts_hide_no_voter)
     finish(&cluster);
 }
 
-/* It is told that it stays, and the control plane commits its leave when it is back. */
+/* The reply reports that the node is still a member, and the control plane commits the leave
+ * once it has a quorum again. */
 TEST(test_a_leave_that_is_committed_late)
 {
     struct cluster cluster = {.seed = 8, .rings = 1}; /* a host that pings no control node */
@@ -271,7 +274,7 @@ TEST(test_a_leave_that_is_committed_late)
     finish(&cluster);
 }
 
-/* The leader dies with its answer. */
+/* The leader dies before its reply is delivered. */
 TEST(test_a_leave_that_no_node_answers)
 {
     struct cluster cluster = {0};
@@ -298,8 +301,8 @@ TEST(test_a_leave_that_no_node_answers)
     finish(&cluster);
 }
 
-/* While a host was away the only member that it knows was replaced, and the name that it joined by
- * means the new one. It asks there, without a restart. */
+/* While a host was offline, the only member that it knew was replaced, and its `join` name now
+ * resolves to the new member. The host contacts the new member without a restart. */
 TEST(test_a_node_that_was_offline_finds_the_others_again)
 {
     struct cluster cluster = {0};
@@ -326,7 +329,7 @@ TEST(test_a_node_that_was_offline_finds_the_others_again)
     finish(&cluster);
 }
 
-/* The names that it joins by may have other addresses by now. */
+/* The names under `join` may resolve to different addresses by now. */
 TEST(test_a_node_without_replies_resolves_names_again)
 {
     struct cluster cluster = {0};
@@ -340,8 +343,8 @@ TEST(test_a_node_without_replies_resolves_names_again)
     finish(&cluster);
 }
 
-/* Nobody but one control node, which does not lead, is told that a host stops; then the leader
- * changes. The others find the host gone, and it keeps its grace. */
+/* Only one follower receives a host's stop notice, and then the leader changes. The other nodes
+ * find the host unreachable, but the host keeps its grace period. */
 TEST(test_a_stop_that_one_control_node_receives)
 {
     struct cluster cluster = {0};
@@ -403,7 +406,7 @@ TEST(test_no_voter_leaves_while_the_quorum_needs_it)
     finish(&cluster);
 }
 
-/* The leader has heard the dead voter a moment ago, and nobody suspects it yet. */
+/* The dead voter contacted the leader a moment ago, and is not suspected yet. */
 TEST(test_no_voter_leaves_just_after_the_death_of_another)
 {
     struct cluster cluster = {0};
@@ -417,7 +420,7 @@ TEST(test_no_voter_leaves_just_after_the_death_of_another)
     finish(&cluster);
 }
 
-/* A voter that stops answers Raft for a moment longer. */
+/* A stopping voter responds to Raft for a moment longer. */
 TEST(test_no_voter_leaves_while_another_one_stops)
 {
     struct cluster cluster = {0};

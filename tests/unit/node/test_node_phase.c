@@ -1,4 +1,5 @@
-/* The phases of a node: the allowed steps, and that a stopped node does not return. */
+/* Tests the phases of a node: which transitions are allowed, and that a stopped node stays
+ * stopped. */
 #include "core/node/runtime/phase.h"
 
 #include <signal.h>
@@ -9,13 +10,13 @@
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
-/* In a process of its own: did the assertion end that? */
+/* Tries the transition in a child process. Returns true if an assertion aborted the child. */
 static bool is_refused(struct hm_node *node, enum hm_node_phase from, enum hm_node_phase to)
 {
     int status;
     pid_t child = fork();
     if (child == 0) {
-        close(STDERR_FILENO); /* the broken claim, which is expected */
+        close(STDERR_FILENO); /* hide the expected assertion message */
         signal(SIGABRT, SIG_DFL);
         node->phase = from;
         hm_phase_enter(node, to, "test");
@@ -41,7 +42,7 @@ TEST(test_steps_that_are_none)
     finish(&cluster);
 }
 
-/* The cluster's first entry is committed when the founder has stopped already. */
+/* The cluster's first entry is committed after the bootstrap node has already stopped. */
 TEST(test_a_bootstrap_node_that_is_stopped)
 {
     struct cluster cluster = {0};

@@ -1,5 +1,5 @@
-/* A role that requires another one: its node is ready only while a node with that role can be
- * reached. */
+/* Tests a role that requires a second role. The node is ready only while a node with the
+ * required role is reachable. */
 #include "core/base/memory.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -16,7 +16,7 @@ static const struct hm_module app_module = {.abi = HM_MODULE_ABI,
 
 enum { C1, C2, C3, APP, H1, H2, H3, H4, D1 };
 
-/* On one ring: who watches the dns node is not the one who needs it. */
+/* Uses one ring, so that the dns node's observer is not the node that depends on it. */
 static void start_all(struct cluster *cluster, uint64_t seed)
 {
     *cluster = (struct cluster){.seed = seed, .rings = 1};
@@ -73,7 +73,8 @@ TEST(test_no_member_has_it)
     finish(&cluster);
 }
 
-/* Nobody is removed then. Whoever has the role is found gone by the one who needs it. */
+/* Without a quorum, no member is removed. The dependent node detects the failure of the required
+ * node on its own. */
 TEST(test_without_quorum_a_dead_one_counts_not)
 {
     for (uint64_t seed = 0; seed < 8; seed++) {
@@ -83,7 +84,7 @@ TEST(test_without_quorum_a_dead_one_counts_not)
         run_for(&cluster, 3000);
         assert_true(app_is_ready(&cluster));
         cluster.dead[C1] = cluster.dead[C2] = true;
-        run_for(&cluster, 20000); /* it is asked again and again, and lives */
+        run_for(&cluster, 20000); /* probed repeatedly, and still alive */
         assert_true(app_is_ready(&cluster));
         cluster.dead[D1] = true;
         for (hm_ms until = cluster.now + 15000; app_is_ready(&cluster);) {
@@ -92,19 +93,20 @@ TEST(test_without_quorum_a_dead_one_counts_not)
         }
         assert_int_equal(members(&cluster, APP), 9);
         check_verdict(&cluster, HM_NOT_READY, "none of the 1 members with that role responds");
-        for (hm_ms until = cluster.now + 30000; cluster.now < until;) { /* nor now and then */
+        /* It must not flap either. */
+        for (hm_ms until = cluster.now + 30000; cluster.now < until;) {
             step(&cluster);
             assert_false(app_is_ready(&cluster));
         }
         hm_node_free(cluster.nodes[D1]);
         boot(&cluster, D1);
-        run_for(&cluster, 5000); /* it may ask the two dead ones first, a second each */
+        run_for(&cluster, 5000); /* it may try both dead nodes first, for a second each */
         assert_true(app_is_ready(&cluster));
         finish(&cluster);
     }
 }
 
-/* One of two is enough, and which it is may change. */
+/* Either of two nodes satisfies the requirement, and the node in use may change. */
 TEST(test_another_node_takes_over)
 {
     struct cluster cluster;
@@ -124,7 +126,7 @@ TEST(test_another_node_takes_over)
     finish(&cluster);
 }
 
-/* It stops and comes back within moments. */
+/* The required node stops and returns within moments. */
 TEST(test_a_restart_is_no_loss)
 {
     struct cluster cluster;

@@ -1,5 +1,5 @@
-/* What a plain host can say that was broken into: it has the cluster key, and speaks in its own
- * name. docs/security/index.md says what it can do. */
+/* Tests what an attacker can do from a compromised host, with the cluster key and that host's
+ * identity. docs/security/index.md describes the threat model. */
 #include "core/node/node.h"
 
 #include <stdio.h>
@@ -11,8 +11,8 @@
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
-#define DNS   3u /* a consumer, and no control node */
-#define HOST  5u /* the intruder's */
+#define DNS   3u /* a consumer that is not a control node */
+#define HOST  5u /* the compromised host */
 #define OTHER 6u /* another host */
 
 static void begin_with(struct cluster *cluster, const struct hm_control_sides *control_sides)
@@ -32,7 +32,7 @@ static struct hm_id id_of(const struct cluster *cluster, size_t number)
     return cluster->nodes[number]->id;
 }
 
-/* In the name of member `as`, with `next` in the same frame. */
+/* Sends a message under the identity of member `as`, with `next` in the same frame. */
 static void say_as(struct cluster *cluster, size_t to, size_t from, size_t as,
                    const struct hm_message *message, const struct hm_message *next)
 {
@@ -91,7 +91,7 @@ static const struct hm_catalog_host *host_of(const struct cluster *cluster, size
     return hm_catalog_host(cluster->nodes[DNS]->catalog, &id);
 }
 
-/* In the last version that there is, as a push and as what consumers compare. */
+/* Uses the highest possible version, both in a push and in reconciliation. */
 TEST(test_a_host_cannot_impersonate_another)
 {
     struct cluster cluster;
@@ -115,7 +115,7 @@ TEST(test_a_host_cannot_impersonate_another)
     finish(&cluster);
 }
 
-/* Of feed `state`, which a host does not even get. */
+/* Uses the `state` feed, which a host does not even receive. */
 TEST(test_a_host_cannot_supply_records)
 {
     struct cluster cluster;
@@ -155,7 +155,7 @@ static const struct hm_member *member_at(const struct cluster *cluster, size_t n
     return hm_members_find(&hm_node_view(cluster->nodes[number])->members, &id);
 }
 
-/* Tells node `to` 60 events of feed `members`, in each way that there is. */
+/* Sends node `to` 60 forged events of the `members` feed, in every possible way. */
 static void lie(struct cluster *cluster, size_t to, const struct hm_message *body)
 {
     struct hm_buf bytes = {0};
@@ -180,7 +180,7 @@ static void lie(struct cluster *cluster, size_t to, const struct hm_message *bod
     hm_buf_fini(&bytes);
 }
 
-/* It would write records, or lead. */
+/* With more roles, the host could write records or become the leader. */
 TEST(test_a_host_gives_itself_no_roles)
 {
     static struct hm_label control = {{7, "control"}};
@@ -200,7 +200,7 @@ TEST(test_a_host_gives_itself_no_roles)
     run_for(&cluster, 2000);
     assert_int_equal(hm_members_count_role(&hm_node_view(cluster.nodes[DNS])->members, "control"),
                      3);
-    /* What is true still comes, and comes soon. */
+    /* Real events still arrive promptly. */
     size_t late = start(&cluster, "late", &host_module, false);
     run_for(&cluster, 200);
     assert_non_null(member_at(&cluster, DNS, late));
@@ -210,7 +210,7 @@ TEST(test_a_host_gives_itself_no_roles)
     finish(&cluster);
 }
 
-/* Other hosts believe it, and would repeat the lie for ever. */
+/* Other hosts accept the forged event, and would otherwise repeat it forever. */
 TEST(test_a_host_blocks_no_node_for_long)
 {
     struct cluster cluster;
@@ -233,7 +233,7 @@ TEST(test_a_host_blocks_no_node_for_long)
     finish(&cluster);
 }
 
-/* It can sign only with its own key. */
+/* The host can sign only with its own key. */
 TEST(test_a_host_takes_no_other_name)
 {
     struct cluster cluster;
@@ -287,7 +287,7 @@ TEST(test_a_host_leaves_space_for_requests)
     query.version_query.version = (struct hm_version){INT64_MAX, 1};
     query.version_query.timeout_ms = 1000;
     say(&cluster, DNS, OTHER, &query);
-    assert_int_equal(cluster.sent, sent + 1); /* it waits until it serves that */
+    assert_int_equal(cluster.sent, sent + 1); /* the reply waits until that version is served */
     finish(&cluster);
 }
 
@@ -310,7 +310,7 @@ TEST(test_a_host_leaves_time_for_requests)
     finish(&cluster);
 }
 
-/* Few bytes ask for many, and all answers of a turn wait for its end. */
+/* Small requests cause large replies, and all replies are queued until the loop iteration ends. */
 TEST(test_a_host_leaves_memory_for_answers)
 {
     struct cluster cluster;
@@ -338,7 +338,7 @@ TEST(test_a_host_leaves_memory_for_answers)
     finish(&cluster);
 }
 
-/* The leader tests whether it reaches each one who wants to be let in. */
+/* The leader sends reachability probes to every node that requests admission. */
 TEST(test_a_host_passes_few_joins_on)
 {
     struct cluster cluster;
@@ -357,7 +357,8 @@ TEST(test_a_host_passes_few_joins_on)
 
 static uint64_t next_seq = UINT64_C(1) << 40;
 
-/* Does the leader take this write of a node? A value of NULL deletes the record. */
+/* Returns true if the leader accepts this write from node `from`. A NULL value deletes the
+ * record. */
 static bool writes(struct cluster *cluster, size_t from, const char *scope, const char *key,
                    const char *value)
 {
@@ -412,7 +413,8 @@ TEST(test_a_scope_is_for_its_role)
     assert_false(writes(&cluster, vip, "dns.approvals", "vip 10.0.0.100", "w"));
     assert_false(writes(&cluster, vip, "dns.zone_options", "k", NULL));
     assert_true(writes(&cluster, vip, "vip.dns", "10.0.0.100", NULL));
-    assert_true(writes(&cluster, DNS, "leases", "k", "v")); /* of a module; `auth` judges it */
+    /* A module's scope, which `auth` checks. */
+    assert_true(writes(&cluster, DNS, "leases", "k", "v"));
     finish(&cluster);
 }
 
@@ -514,7 +516,7 @@ TEST(test_role_dc_writes_only_its_own_records_of_a_zone)
     finish(&cluster);
 }
 
-/* Is a packet with this text on its way to the node? */
+/* Returns true if a packet that contains `text` is in flight to the node. */
 static bool is_reported(const struct cluster *cluster, size_t number, const char *text)
 {
     return HM_FIND(cluster->packets, cluster->packet_count, packet,
@@ -543,7 +545,7 @@ TEST(test_a_host_reads_no_values)
     finish(&cluster);
 }
 
-/* ---- questions that are passed on ---- */
+/* ---- forwarded requests ---- */
 
 static struct hm_id requester;
 static bool may_command;
@@ -587,7 +589,7 @@ TEST(test_a_forwarder_lends_no_permissions)
             assert_int_equal(may_command, requesters[i] == DNS);
         }
     }
-    /* Nobody but a control node says who asks. */
+    /* Only a control node may state the origin of a request. */
     struct hm_id host = id_of(&cluster, HOST);
     say_as(&cluster, judge, HOST, HOST, &ask,
            &HM_MSG(call_origin, .requester = id_of(&cluster, 0)));

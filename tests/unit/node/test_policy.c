@@ -1,5 +1,5 @@
-/* The nodes enforce the policy table in every cell of the matrix, and the table itself has the
- * properties on which the threat model relies. */
+/* Tests that nodes enforce the policy table in every cell of the matrix, and that the table has
+ * the properties on which the threat model relies. */
 #include "tests/unit/node/policy_matrix.h"
 #include "tests/unit/test.h"
 

@@ -25,8 +25,9 @@ int tear_down_all(void **)
     return 0;
 }
 
-/* Runs the cells of one message in a child process, because an accepted message can damage the
- * node. `row` replaces the message's row; NULL: the table stays. A crash does not count. */
+/* Runs the cells of one message in a child process, because an accepted message can corrupt the
+ * node. `row` replaces the message's policy row; NULL leaves the table unchanged. A crash is not
+ * counted as a detection. */
 static bool is_noticed(enum hm_message_kind kind, const struct hm_policy *row, const char *bug)
 {
     enum { UNNOTICED = 70, NOTICED };
@@ -45,7 +46,7 @@ static bool is_noticed(enum hm_message_kind kind, const struct hm_policy *row, c
     return WIFEXITED(status) && WEXITSTATUS(status) == NOTICED;
 }
 
-/* Applies the weakening with this number. False: there are no more. */
+/* Applies weakening `number` to the row. Returns false if there is no such weakening. */
 static bool weaken_row(struct hm_policy *row, unsigned number)
 {
     if (number < HM_SENDER_CLASS_COUNT) {

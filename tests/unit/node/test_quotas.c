@@ -15,13 +15,14 @@ struct flood {
     struct cluster cluster;
     size_t leader;
     struct voice attacker;
-    uint64_t number; /* of the last message */
+    uint64_t number; /* number of the last message */
     size_t heap_before;
 };
 
 typedef void send_one(struct flood *flood);
 
-/* Of all seven nodes and their network. 0 under a sanitizer, which has its own allocator. */
+/* Returns the heap size of all seven nodes and their network. Returns 0 under a sanitizer, which
+ * has its own allocator. */
 static size_t measure_heap(void)
 {
     return mallinfo2().uordblks + mallinfo2().hblkhd;

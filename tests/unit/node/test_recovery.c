@@ -1,4 +1,4 @@
-/* A control node that recovers the control plane, with a slow disk. */
+/* Tests recovery of the control plane by a control node that has a slow disk. */
 #include "tests/unit/journal_disk.h"
 #include "tests/unit/node_cluster.h"
 
@@ -13,12 +13,12 @@ struct survivor {
     const struct hm_module *modules[1];
     struct hm_node_config config;
     struct disk disk;
-    bool disk_waits;                /* takes nothing, and says nothing */
-    bool disk_fails;                /* takes nothing, and says so */
-    const struct hm_name *last_log; /* it waits once this log is open; NULL: never */
+    bool disk_waits;                /* writes stall without completing */
+    bool disk_fails;                /* every write fails with an error */
+    const struct hm_name *last_log; /* the disk stalls once this log is open; NULL: never */
     struct hm_buf reply;            /* the last one */
     uint64_t reach_call;
-    uint64_t mark; /* what its frames say of its cluster and generation */
+    uint64_t mark; /* the cluster and generation mark in its frames */
 };
 
 static void do_ops(struct survivor *survivor, const struct hm_io_action *action)
@@ -86,8 +86,8 @@ static void ask_to_recover(struct survivor *survivor)
     ask(survivor, &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
 }
 
-/* The answer to a recovery has this status, and in its reason these words. The epoch that it
- * begins. */
+/* Checks the status of the recovery reply, and that its reason contains `words`. Returns the new
+ * epoch. */
 static uint64_t reported(const struct survivor *survivor, enum hm_status status, const char *words)
 {
     struct hm_arena arena = {0};
@@ -108,7 +108,7 @@ static uint64_t told_epoch(const struct survivor *survivor)
     return reported(survivor, HM_OK, "");
 }
 
-/* A control plane of one. */
+/* Starts a control plane with a single node. */
 static void begin(struct survivor *survivor)
 {
     *survivor = (struct survivor){.now = 1000, .disk = {.room = UINT64_MAX}};
@@ -143,14 +143,14 @@ static void end(struct survivor *survivor)
     hm_buf_fini(&survivor->reply);
 }
 
-/* Killed before the answer, it may be as before; killed after it, it is not. */
+/* A crash before the reply may undo the recovery. A crash after the reply must not. */
 TEST(test_a_recovery_is_reported_when_it_is_durable)
 {
     struct survivor survivor;
     begin(&survivor);
     kill_survivor(&survivor);
 
-    /* Started again, it leads nothing yet. */
+    /* After the restart, the node is not the leader yet. */
     boot_survivor(&survivor);
     assert_false(hm_node_is_leader(survivor.node));
     uint64_t before = survivor.mark;
@@ -158,12 +158,12 @@ TEST(test_a_recovery_is_reported_when_it_is_durable)
     ask_to_recover(&survivor);
     tick_for(&survivor, 1000);
     assert_int_equal(survivor.reply.size, 0);
-    assert_int_equal(survivor.mark, before); /* nobody hears of what may be taken back */
+    assert_int_equal(survivor.mark, before); /* nothing is published before it is durable */
     kill_survivor(&survivor);
     boot_survivor(&survivor);
     assert_int_equal(hm_node_generation(survivor.node), 0);
 
-    /* Asked this early it has not seen its own log to the end, and knows its epoch all the same. */
+    /* This early, the node has not replayed its whole log, but still knows its epoch. */
     ask_to_recover(&survivor);
     assert_int_equal(told_epoch(&survivor), 1 + HM_EPOCH_RECOVERY);
     assert_int_not_equal(survivor.mark, before);
@@ -175,7 +175,7 @@ TEST(test_a_recovery_is_reported_when_it_is_durable)
     end(&survivor);
 }
 
-/* What the answer says of a disk that does not take it is so. */
+/* The reply is accurate if the disk fails to persist the recovery. */
 TEST(test_a_recovery_that_the_disk_does_not_take)
 {
     struct survivor survivor;
@@ -202,14 +202,14 @@ TEST(test_a_recovery_that_the_disk_does_not_take)
     }
 }
 
-/* A log whose record is found only with the event log is recovered after it, in a write of its own:
- * that one is waited for, too. */
+/* A named log is discovered through the event log, and recovered afterward in a separate write.
+ * The reply also waits for that write. */
 TEST(test_named_logs_are_waited_for)
 {
     struct survivor survivor;
     struct hm_name audit = hm_name_of("audit");
     begin(&survivor);
-    survivor.last_log = &audit; /* its record is on the disk, nothing of itself */
+    survivor.last_log = &audit; /* only the log's record reaches the disk */
     ask(&survivor, &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = audit}});
     tick_for(&survivor, 100);
     assert_true(survivor.disk_waits);
@@ -224,7 +224,7 @@ TEST(test_named_logs_are_waited_for)
     assert_int_equal(survivor.reply.size, 0);
     kill_survivor(&survivor);
 
-    /* The event log has it now; the other log follows by itself. */
+    /* The event log is recovered now, and the named log follows automatically. */
     survivor.last_log = NULL;
     boot_survivor(&survivor);
     tick_for(&survivor, 3000);
@@ -234,7 +234,7 @@ TEST(test_named_logs_are_waited_for)
     end(&survivor);
 }
 
-/* ---- what becomes of its logs ---- */
+/* ---- recovery of named logs ---- */
 
 static size_t voters_of(const struct hm_raft *raft)
 {
@@ -253,7 +253,7 @@ static uint64_t recorded_generation(const struct survivor *survivor, const struc
     return listed.record.generation;
 }
 
-/* What another control node says to the survivor over a stream. */
+/* Delivers a message from another control node to the survivor, over a stream. */
 static void hear(struct survivor *survivor, const struct hm_member *from,
                  const struct hm_message *message)
 {
@@ -271,7 +271,7 @@ static void hear(struct survivor *survivor, const struct hm_member *from,
     hm_buf_fini(&payload);
 }
 
-/* It asks to be let in, and answers the leader's probes. */
+/* Simulates a control node that requests admission and replies to the leader's probes. */
 static void ask_to_join(struct survivor *survivor)
 {
     struct hm_label role = {.name = hm_name_of("control")};
@@ -293,8 +293,8 @@ static void ask_to_join(struct survivor *survivor)
     }
 }
 
-/* Whoever comes after it cannot tell a log that is lost from one that it has yet to hear of: each
- * is gone on with before anybody comes, and the record says so. */
+/* A node that joins later cannot distinguish a lost log from a log that it has not received yet.
+ * Therefore, every log is recovered, and recorded as such, before any node is admitted. */
 TEST(test_it_stays_alone_until_its_logs_are_settled)
 {
     struct survivor survivor;

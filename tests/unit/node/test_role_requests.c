@@ -1,4 +1,4 @@
-/* Messages of roles between nodes, also without an answer. */
+/* Tests role requests between nodes, including requests that get no reply. */
 #include "core/base/memory.h"
 #include "core/node/request_table.h"
 #include "core/wire/feature.h"
@@ -9,10 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
-/* ---- role `relay`, as somebody outside would write it ----
- *
- * Message RELAY has the name of a role, which is asked what it says; the answer is that one's.
- * COMMAND has a command for the node itself. */
+/* ---- the `relay` role, written like a third-party module ---- The body of RELAY is the name of
+ * a role. The relay queries that role and returns its reply. The body of COMMAND is a command
+ * for the local node. */
 enum { RELAY = 1, SILENCE, RELAY_TO, COMMAND, LOUD };
 
 struct relay {
@@ -21,7 +20,7 @@ struct relay {
     size_t answered;
 };
 
-static struct hm_id target; /* of RELAY_TO */
+static struct hm_id target; /* the target of RELAY_TO */
 
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
@@ -80,7 +79,7 @@ static const struct hm_module relay_module = {.abi = HM_MODULE_ABI,
                                               .role_request = on_asked,
                                               .role_reply = on_answered};
 
-/* ---- asked as the command line does ---- */
+/* ---- requests as the CLI sends them ---- */
 
 static void ask_relay(struct cluster *cluster, size_t number, uint32_t what, struct hm_bytes body)
 {
@@ -111,13 +110,13 @@ TEST(test_a_role_queries_another)
     start_seven(&cluster);
     size_t relay = start(&cluster, "r1", &relay_module, false);
     run_for(&cluster, 3000);
-    /* From any node, passed on to the relay, which asks a dns node. */
+    /* A request from any node is forwarded to the relay, which queries a dns node. */
     for (size_t i = 0; i < cluster.count; i++) {
         ask_role(&cluster, i, RELAY, "dns");
         expect_answer(&cluster, HM_OK, "d");
         expect_body(&cluster, "hello");
     }
-    /* A certain one. */
+    /* A request to a specific node. */
     for (size_t i = 3; i <= 4; i++) {
         target = hm_node_id(cluster.nodes[i]);
         ask_role(&cluster, relay, RELAY_TO, "dns");
@@ -132,7 +131,7 @@ TEST(test_a_role_queries_another)
     finish(&cluster);
 }
 
-/* The limit at the node that answers does not bind an intruder. */
+/* An attacker can ignore the size limit on the replying node. */
 TEST(test_a_role_gets_no_answer_that_is_too_large)
 {
     struct cluster cluster = {0};
@@ -147,7 +146,7 @@ TEST(test_a_role_gets_no_answer_that_is_too_large)
                 .data = {bytes, HM_MODULE_REQUEST_BYTES_MAX + 1}));
     expect_answer(&cluster, HM_TOO_LARGE, "too large");
 
-    /* Nor does a command, to which a control node passes the answer on. */
+    /* Nor does a command, whose reply a control node forwards. */
     tell(&cluster, 0, &HM_MSG(role_call, .role = hm_name_of("relay"), .number = SILENCE));
     say(&cluster, 0, voice_of(&cluster, relay),
         &HM_MSG(answer, .call = cluster.nodes[0]->calls.last_id,
@@ -156,7 +155,7 @@ TEST(test_a_role_gets_no_answer_that_is_too_large)
     finish(&cluster);
 }
 
-/* A module without `.role_request` is named as the reason, whoever is asked. */
+/* The error reports that the module has no `.role_request` hook, whichever node is queried. */
 TEST(test_a_role_that_takes_no_messages)
 {
     static const char *const roles[] = {"mute", NULL};
@@ -271,7 +270,7 @@ TEST(test_an_incomplete_request_table_is_rejected)
     assert_int_equal(hm_request_table_check(&module, &error), HM_BAD_CONFIG);
 }
 
-/* During an upgrade a question that only this release knows goes to a node that has it. */
+/* During an upgrade, a request that only this release supports goes to an upgraded node. */
 TEST(test_nodes_of_this_release_are_queried_first)
 {
     struct cluster cluster = {.feature = HM_FEATURE_LEVEL - 1};
@@ -300,13 +299,13 @@ TEST(test_no_reply)
     run_for(&cluster, 3000);
     ask_role(&cluster, relay, RELAY, "nothing");
     expect_answer(&cluster, HM_UNREACHABLE, "no member has the nothing role");
-    ask_role(&cluster, relay, RELAY, "relay"); /* itself: silent */
+    ask_role(&cluster, relay, RELAY, "relay"); /* the relay itself never replies */
     expect_answer(&cluster, HM_TIMEOUT, "role relay did not respond within 3 s");
     ask_role(&cluster, 0, SILENCE, "");
     expect_answer(&cluster, HM_UNREACHABLE, "nodes with role relay did not respond within 4 s");
     ask_role(&cluster, 0, LOUD, "");
     expect_answer(&cluster, HM_TOO_LARGE, "");
-    /* Longer than a question may be. */
+    /* The request exceeds the size limit. */
     uint8_t *bytes = hm_alloc(HM_MODULE_REQUEST_BYTES_MAX + 1, 1);
     ask_relay(&cluster, relay, RELAY, (struct hm_bytes){bytes, HM_MODULE_REQUEST_BYTES_MAX + 1});
     expect_answer(&cluster, HM_TOO_LARGE, "1048577 bytes");
@@ -314,7 +313,7 @@ TEST(test_no_reply)
     finish(&cluster);
 }
 
-/* What a command of the command line would be told. */
+/* A module gets the same reply as a CLI command. */
 TEST(test_a_module_queries_its_node)
 {
     struct cluster cluster = {0};
@@ -333,14 +332,14 @@ TEST(test_a_module_queries_its_node)
     struct hm_bytes inner = message.answer.data;
     assert_int_equal(hm_message_decode_only(inner, HM_MSG_services_reply, &arena, &message), HM_OK);
     assert_int_equal(message.services_reply.instances_count, 2);
-    /* What is no command is not answered; one that is refused says so. */
+    /* An invalid command gets no reply. A rejected command gets an error. */
     ask_role(&cluster, relay, COMMAND, "x");
     expect_answer(&cluster, HM_TIMEOUT, "");
     hm_buf_clear(&command);
     hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_announce});
     ask_relay(&cluster, relay, COMMAND, hm_buf_view(&command));
     expect_answer(&cluster, HM_NOT_FOUND, "run it on a node with the host role");
-    /* From another node such a message is nothing. */
+    /* The same message from another node is rejected. */
     struct hm_message forged = {.kind = HM_MSG_role_call,
                                 .role_call = {.body = hm_buf_view(&command)}};
     tell(&cluster, relay, &forged);
@@ -350,10 +349,10 @@ TEST(test_a_module_queries_its_node)
     finish(&cluster);
 }
 
-/* Whoever waits to be let in has nobody else to ask. */
+/* A node that is waiting for admission has no other node to query. */
 TEST(test_a_module_queries_a_node_that_joins)
 {
-    struct cluster cluster = {.door = 1}; /* where nobody is */
+    struct cluster cluster = {.door = 1}; /* an unused address */
     struct hm_buf command = {0};
     size_t relay = start(&cluster, "r1", &relay_module, false);
     hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_status_query});
@@ -363,7 +362,8 @@ TEST(test_a_module_queries_a_node_that_joins)
     finish(&cluster);
 }
 
-/* As nginx's after a reload: the command asks again, which it does not after a silence. */
+/* Models nginx's node after a reload. The command retries after an error, but not after a
+ * timeout. */
 TEST(test_a_restarted_node_is_queried_before_it_knows_members)
 {
     struct cluster cluster = {0};

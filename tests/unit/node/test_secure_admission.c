@@ -1,5 +1,5 @@
-/* Admission in a cluster of whole nodes: how an attacker tries to get a key authorized, and that
- * any member forwards an enrollment to the leader. */
+/* Tests admission in a cluster of complete nodes: attempts by an attacker to get a key
+ * authorized, and the forwarding of enrollments from any member to the leader. */
 #include "core/node/control/member_removal.h"
 #include "core/node/control/member_removal_internal.h"
 #include "core/wire/enroll_frames.h"
@@ -16,7 +16,7 @@ static struct hm_bytes public_of(const struct hm_token *token, struct hm_arena *
     return hm_arena_copy(arena, (struct hm_bytes){public_key, sizeof public_key});
 }
 
-/* Sends the command that creates an online token for hosts. The reply is to be awaited. */
+/* Sends the command that creates an online token for hosts. The caller must wait for the reply. */
 static struct hm_token request_token(struct cluster *cluster, size_t on, uint8_t number,
                                      uint32_t uses)
 {
@@ -67,7 +67,7 @@ static struct hm_endorsement letter_of(const struct hm_token *token, struct hm_n
     return take_letter(&bytes, arena);
 }
 
-/* True: the sender's key, or the letter's key, is authorized afterwards. */
+/* Returns true if the sender's key, or the letter's key, is authorized afterward. */
 static bool is_admitted_by(struct cluster *cluster, struct voice from, const char *name,
                            struct hm_endorsement endorsement)
 {

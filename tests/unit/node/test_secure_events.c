@@ -1,5 +1,5 @@
-/* Events count by the signature of a control node, and records by its stream.
- * Whoever passes them on cannot change them (docs/security/node-keys.md). */
+/* Tests that events are authenticated by a control node's signature, and records by a control
+ * node's stream, so that a relaying node cannot modify them (docs/security/node-keys.md). */
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/consumer/initial_sync_internal.h"
 #include "core/node/member/known_members.h"
@@ -31,7 +31,7 @@ static uint64_t position_at(const struct cluster *cluster, size_t number, uint8_
     return cluster->nodes[number]->feeds[feed].place.position;
 }
 
-/* Pushes the event, and gives it as the answer to a pull. True: one of them was taken. */
+/* Sends the event as a push and as the reply to a pull. Returns true if either was accepted. */
 static bool is_taken(struct cluster *cluster, const struct way *way, struct hm_event event)
 {
     const struct hm_feed *feed = &cluster->nodes[way->to]->feeds[way->feed];
@@ -123,7 +123,7 @@ TEST(test_a_host_pulls_refused_events_from_a_control_node)
     finish(&cluster);
 }
 
-/* So many that the host checks no more signatures. */
+/* Sends so many forgeries that the host stops checking signatures. */
 TEST(test_forgeries_do_not_hide_a_revocation)
 {
     struct cluster cluster;
@@ -165,7 +165,7 @@ static void give_false_copy(struct cluster *cluster)
                 .state_feed_position = {node->view->epoch, node->view->state_position + 100}));
 }
 
-/* The other DNS server says that there are events which it does not hold any more. */
+/* The second DNS server claims that there are events that it no longer retains. */
 TEST(test_a_node_with_a_copy_borrows_none)
 {
     for (int is_down = 0; is_down < 2; is_down++) {
@@ -190,8 +190,8 @@ TEST(test_a_node_with_a_copy_borrows_none)
     }
 }
 
-/* Starts the DNS server again. The other one tells it members without a control node, from far
- * ahead. */
+/* Restarts the DNS server. While no control node is reachable, the second DNS server gives it a
+ * member list with a position far in the future. */
 static void lend_members(struct cluster *cluster)
 {
     struct hm_member members[2];
@@ -237,7 +237,7 @@ TEST(test_a_node_that_a_quorum_denies_the_records_borrows_none)
     say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &denial);
     assert_int_equal(cluster.nodes[DNS]->initial_sync->retry_at, HM_NEVER);
     cluster.nodes[DNS]->provenance.records =
-        HM_STATE_FROM_DISK; /* as when it has gone on from its disk */
+        HM_STATE_FROM_DISK; /* as after loading the state from disk */
     say(&cluster, DNS, voice_of(&cluster, 0), &denial);
     for (int i = 0; i < 100; i++) {
         give_false_copy(&cluster);
@@ -247,7 +247,7 @@ TEST(test_a_node_that_a_quorum_denies_the_records_borrows_none)
     finish(&cluster);
 }
 
-/* The records of such a control node may be older than the borrowed ones. */
+/* The records of such a control node may be older than the unverified records. */
 TEST(test_a_control_node_without_a_quorum_replaces_no_unverified_copy)
 {
     struct cluster cluster;
@@ -263,7 +263,7 @@ TEST(test_a_control_node_without_a_quorum_replaces_no_unverified_copy)
     finish(&cluster);
 }
 
-/* The third control node stays off, so some of the questions get no answer. */
+/* The third control node stays down, so some requests get no reply. */
 TEST(test_a_borrower_is_never_without_records_while_it_replaces_them)
 {
     struct cluster cluster;
@@ -279,7 +279,7 @@ TEST(test_a_borrower_is_never_without_records_while_it_replaces_them)
     finish(&cluster);
 }
 
-/* Once it is refused while it waits, once after it has borrowed. */
+/* The node is rejected once while it waits, and once after it has fetched unverified state. */
 TEST(test_a_refused_node_keeps_no_unverified_state)
 {
     for (int is_down = 0; is_down < 2; is_down++) {
@@ -354,7 +354,7 @@ TEST(test_a_join_that_is_passed_on_gets_no_digest)
     finish(&cluster);
 }
 
-/* The feed gives up while the host is no member for a moment. */
+/* The feed is abandoned while the host is briefly not a member. */
 TEST(test_a_host_that_abandoned_its_feed_restarts_it)
 {
     struct cluster cluster;
@@ -385,7 +385,7 @@ TEST(test_no_node_has_an_answer_sent_to_another)
     finish(&cluster);
 }
 
-/* No node can refute a suspicion of a start that it has not had. */
+/* A node cannot refute a suspicion about a boot that never happened. */
 TEST(test_a_false_incarnation_removes_no_node)
 {
     struct cluster cluster;
@@ -422,7 +422,7 @@ TEST(test_one_false_incarnation_takes_no_grace_away)
     finish(&cluster);
 }
 
-/* It has missed its removal, and watches no control node that would refuse its probes. */
+/* The host has missed its removal, and observes no control node that would refuse its probes. */
 TEST(test_a_host_whose_pulls_no_node_answers_queries_the_control_plane)
 {
     struct cluster cluster;
@@ -438,7 +438,7 @@ TEST(test_a_host_whose_pulls_no_node_answers_queries_the_control_plane)
     finish(&cluster);
 }
 
-/* Each answer that is taken reloads the catalog, and has a DNS server build all its zones again. */
+/* Each accepted reply reloads the catalog, and makes a DNS server rebuild all its zones. */
 TEST(test_joins_requested_by_others_bring_no_fresh_partial_view)
 {
     struct cluster cluster;
@@ -496,7 +496,7 @@ TEST(test_a_join_in_the_name_of_another_gets_no_missed_events)
     finish(&cluster);
 }
 
-/* It would skip the user events that were hidden from it. */
+/* The node would otherwise skip the user events that were hidden from it. */
 TEST(test_a_join_in_the_name_of_another_gives_it_no_partial_view)
 {
     struct cluster cluster;
@@ -515,7 +515,8 @@ TEST(test_a_join_in_the_name_of_another_gives_it_no_partial_view)
     hm_known_members_want_fresh(node, 0);
     run_for(&cluster, 1000);
     hm_known_members_want_fresh(node, 0);
-    hm_ms planned = node->known_members->fresh_at = cluster.now + 1000; /* as after a second leap */
+    /* As after skipping ahead a second time. */
+    hm_ms planned = node->known_members->fresh_at = cluster.now + 1000;
     join.join.call = node->known_members->fresh_call;
     say(&cluster, leader_of(&cluster), in_name_of(&cluster, OTHER), &join);
     run_for(&cluster, 100);

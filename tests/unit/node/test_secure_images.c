@@ -1,11 +1,12 @@
-/* All control nodes come back from older images, while the others run on. The
- * images are the control nodes of a twin cluster, which has the same past up to some moment. */
+/* Tests rolling back all control nodes to older VM snapshots ("images") while the other nodes
+ * keep running. The snapshots are the control nodes of a twin cluster, which has the same
+ * history up to some point. */
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/logs/named_logs.h"
 #include "tests/unit/secure_world.h"
 
-#define CHECKED_MS 70000u   /* consumers have compared their events */
-#define RENEWED_MS 1220000u /* all nodes have taken the members anew */
+#define CHECKED_MS 70000u   /* consumers have verified their events */
+#define RENEWED_MS 1220000u /* all nodes have refetched the member list */
 
 static void emit_events(struct cluster *cluster, size_t count)
 {
@@ -31,8 +32,8 @@ static bool knows(const struct cluster *cluster, size_t number, size_t member)
     return hm_members_find(&view_of(cluster, number)->members, &cluster->nodes[member]->id) != NULL;
 }
 
-/* The revocation of a host is lost. Its event has made all nodes fetch the members, so they hold no
- * event of that feed to compare; and the log soon has more events than they. */
+/* The revocation of a host is lost. Its event made all nodes refetch the members, so they retain
+ * no event of that feed to verify, and the log soon has more events than they do. */
 static void lose_revocation(struct cluster *cluster, struct cluster *twin, bool bootstraps)
 {
     begin(cluster);
@@ -59,7 +60,7 @@ TEST(test_false_records_renew_the_members_too)
     finish(&twin);
 }
 
-/* No image: it was off, and comes back alone. */
+/* No snapshot is involved: the control node was offline, and returns alone. */
 TEST(test_a_control_node_without_a_quorum_brings_no_revoked_host_back)
 {
     struct cluster cluster;
@@ -92,7 +93,7 @@ TEST(test_members_are_renewed_though_no_event_differs)
     finish(&twin);
 }
 
-/* The lost event was true when it was compared, and another one has its position now. */
+/* The lost event was valid when it was verified, but a different event now has its position. */
 TEST(test_events_that_were_compared_are_compared_again)
 {
     struct cluster cluster, twin;
@@ -108,7 +109,8 @@ TEST(test_events_that_were_compared_are_compared_again)
     finish(&twin);
 }
 
-/* The images have not heard of the revocation. Neither their list nor an old letter undoes it. */
+/* The snapshots predate the revocation. Neither their trust list nor an old endorsement (letter)
+ * may undo it. */
 TEST(test_an_older_list_brings_no_revoked_control_node_back)
 {
     struct cluster cluster, twin;
@@ -127,7 +129,8 @@ TEST(test_an_older_list_brings_no_revoked_control_node_back)
     finish(&twin);
 }
 
-/* The permit of its key loses role control at once, and each log removes it in its own time. */
+/* The key loses its authorization for the control role immediately, but each log removes the
+ * voter at its own pace. */
 TEST(test_the_only_voter_hands_all_logs_over_when_it_leaves)
 {
     const struct hm_name orders = hm_name_of("orders");
@@ -145,7 +148,7 @@ TEST(test_the_only_voter_hands_all_logs_over_when_it_leaves)
     finish(&cluster);
 }
 
-/* Its observers have heard only the start before the one that the log has. */
+/* The member's observers know only the boot before the boot that is in the log. */
 TEST(test_a_member_is_removed_that_stops_responding_as_it_has_moved)
 {
     struct cluster cluster;

@@ -1,4 +1,4 @@
-/* Lite clients: each lite client in the log is authorized, and each lease expires
+/* Tests that every lite client in the log is authorized, and that every lease expires
  * (docs/how-to/lite-client.md). */
 #include "core/node/runtime/outgoing_requests.h"
 #include "tests/unit/secure_world.h"
@@ -34,7 +34,7 @@ static struct hm_host_state config_of(uint16_t number, uint64_t seq, const char 
     return (struct hm_host_state){device(number), {1, seq}, hm_buf_view(bytes)};
 }
 
-/* The other DNS server asks to keep a device with service `video`. */
+/* Makes the second DNS server request a lease for a lite client with the service `video`. */
 static void keep_device(struct cluster *cluster, uint16_t number, const char *name, uint64_t seq)
 {
     HM_LOCAL(hm_buf, config);
@@ -63,7 +63,7 @@ static void expire(struct cluster *cluster, uint16_t number, const char *name)
             &HM_MSG(request_lapse, device(number), hm_name_of(name), {1, 3}, .expired = true));
 }
 
-/* No keepalive would replace the false one: all have its version. */
+/* No keepalive would replace the forged config, because all keepalives have the same version. */
 TEST(test_a_committed_config_replaces_another_of_its_version)
 {
     HM_LOCAL(hm_buf, config);
@@ -91,7 +91,7 @@ TEST(test_a_lite_client_ends_when_its_replacement_is_allowed)
     finish(&cluster);
 }
 
-/* The log refuses each new keeper of a device whose key was let in as a node's, too. */
+/* The log rejects every new keeper of a lite client whose key was also authorized as a node key. */
 TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
 {
     struct cluster cluster;
@@ -133,7 +133,7 @@ TEST(test_the_removal_brake_brings_no_revoked_lite_client_back)
     finish(&cluster);
 }
 
-/* Anybody with the cluster key can have a keeper send this request. */
+/* Anyone with the cluster key can make a keeper send this request. */
 TEST(test_the_end_of_a_lite_client_without_authorization_is_not_logged)
 {
     struct cluster cluster;
@@ -145,7 +145,8 @@ TEST(test_the_end_of_a_lite_client_without_authorization_is_not_logged)
     finish(&cluster);
 }
 
-/* A false config ends by the next keepalive only if the log and the consumers both have it. */
+/* The next keepalive replaces a forged config only if both the log and the consumers have that
+ * config. */
 TEST(test_no_node_takes_a_config_that_no_keepalive_could_have)
 {
     HM_LOCAL(hm_buf, large);
@@ -172,7 +173,7 @@ TEST(test_no_node_takes_a_config_that_no_keepalive_could_have)
     finish(&cluster);
 }
 
-/* A device that is refused does not go on to the node that has adopted its lease. */
+/* A rejected lite client would not continue to the node that has adopted its lease. */
 TEST(test_only_the_adopter_judges_a_lite_client_at_another_address)
 {
     HM_LOCAL(hm_buf, config);

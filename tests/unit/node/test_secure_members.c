@@ -1,5 +1,4 @@
-/* What members can say that were broken into, before and after `revoke`
- * (docs/security/index.md).  */
+/* Tests what compromised members can do before and after `revoke` (docs/security/index.md). */
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/recovery.h"
 #include "core/node/failure_handling/failure_handling.h"
@@ -13,8 +12,8 @@
 
 static struct hm_label control = {{7, "control"}};
 
-/* Pushes the last version of a host's config, with its true signature. True: the DNS server has
- * taken it. */
+/* Pushes the highest possible version of a host's config, with a valid signature. Returns true
+ * if the DNS server accepted it. */
 static bool push_counts(struct cluster *cluster, struct voice from, size_t host)
 {
     HM_LOCAL(hm_buf, config);
@@ -23,7 +22,7 @@ static bool push_counts(struct cluster *cluster, struct voice from, size_t host)
     return serves_last_config(cluster, DNS, id_of(cluster, host));
 }
 
-/* Tells the next event of feed `state`. True: the DNS server has taken it. */
+/* Sends the next event of the `state` feed. Returns true if the DNS server accepted it. */
 static bool event_counts(struct cluster *cluster, struct voice from)
 {
     const struct hm_view *view = view_of(cluster, DNS);
@@ -35,7 +34,7 @@ static bool event_counts(struct cluster *cluster, struct voice from)
     return view->records.count != count;
 }
 
-/* Speaks as the leader of a later term. True: the control node follows. */
+/* Sends an append as the leader of a later term. Returns true if the control node follows. */
 static bool append_counts(struct cluster *cluster, size_t to, struct voice from)
 {
     uint64_t term = hm_node_term(cluster->nodes[to]);
@@ -43,7 +42,7 @@ static bool append_counts(struct cluster *cluster, size_t to, struct voice from)
     return hm_node_term(cluster->nodes[to]) != term;
 }
 
-/* ---- in another's name ---- */
+/* ---- impersonation ---- */
 
 TEST(test_a_member_cannot_use_another_name)
 {
@@ -65,7 +64,7 @@ TEST(test_a_member_cannot_use_another_name)
     finish(&cluster);
 }
 
-/* As when somebody between two nodes has taken the mark off the preamble. */
+/* As if a man in the middle had removed the signature flag from the preamble. */
 TEST(test_a_stream_without_a_signature_counts_for_nothing)
 {
     struct cluster cluster;
@@ -93,7 +92,7 @@ TEST(test_nothing_is_sent_to_a_false_control_node)
     finish(&cluster);
 }
 
-/* The intruder passes the join of a DNS server on without its role, or sends one in its name. */
+/* The attacker forwards a DNS server's join without its role, or forges a join for that server. */
 TEST(test_no_node_changes_the_join_of_another)
 {
     struct cluster cluster;
@@ -157,7 +156,7 @@ TEST(test_no_node_requests_a_long_grace_period_for_another)
     finish(&cluster);
 }
 
-/* ---- more than it was allowed ---- */
+/* ---- privilege escalation ---- */
 
 TEST(test_a_member_gives_itself_no_role)
 {
@@ -194,7 +193,8 @@ TEST(test_a_member_gives_itself_no_role)
     finish(&cluster);
 }
 
-/* The leader believes what control nodes pass on. A new one does not know the members yet. */
+/* The leader trusts requests that control nodes forward, but a new control node does not know
+ * the members yet. */
 TEST(test_a_starting_control_node_lends_no_permissions)
 {
     struct cluster cluster;
@@ -203,7 +203,7 @@ TEST(test_a_starting_control_node_lends_no_permissions)
     size_t follower = (leader_of(&cluster) + 1) % 3;
     struct hm_view *view = (struct hm_view *)view_of(&cluster, follower);
     uint64_t number = view->cluster;
-    view->cluster = 0; /* as after a start, when it hears the leader and has applied nothing */
+    view->cluster = 0; /* as after a restart: the leader is known, but nothing is applied yet */
     submit(&cluster, follower, host, id_of(&cluster, leader_of(&cluster)),
            &HM_MSG(request_allow, .name = hm_name_of("h1"), .roles = &control, .roles_count = 1));
     view->cluster = number;
@@ -212,7 +212,7 @@ TEST(test_a_starting_control_node_lends_no_permissions)
     finish(&cluster);
 }
 
-/* It would make each member ask the control plane, and write a file. */
+/* A forged event would make every member query the control plane and write a file. */
 TEST(test_only_the_log_reports_that_keys_have_changed)
 {
     struct cluster cluster;
@@ -261,8 +261,8 @@ TEST(test_no_node_claims_a_recovery)
     finish(&cluster);
 }
 
-/* The messages of Raft would go to the intruder, and no leader be elected. Honest members pass his
- * join on, too. */
+/* Otherwise, Raft messages would go to the attacker, and no leader could be elected. Honest
+ * members also forward the attacker's join. */
 TEST(test_no_node_can_report_the_move_of_another_voter)
 {
     struct cluster cluster;
@@ -282,7 +282,7 @@ TEST(test_no_node_can_report_the_move_of_another_voter)
     finish(&cluster);
 }
 
-/* Two voters have other addresses, and know only a DNS server that both reach. */
+/* Two voters have new addresses, and share only a DNS server that both can reach. */
 TEST(test_voters_that_have_moved_find_each_other)
 {
     struct cluster cluster;
@@ -299,15 +299,16 @@ TEST(test_voters_that_have_moved_find_each_other)
     finish(&cluster);
 }
 
-/* ---- whom a node believes ---- */
+/* ---- which peers a node trusts ---- */
 
-/* The node asks the intruder to let it in, as when he has an address under `join`. */
+/* Makes the node send a join request to the attacker, as if the attacker's address were listed
+ * under `join`. */
 static uint64_t call_for_intruder(struct cluster *cluster, size_t number)
 {
     return hm_joining_send(cluster->nodes[number], &(struct hm_peer){.addr = addr_of(OUTSIDE)});
 }
 
-/* A control certificate, and the place in the log of the list that it comes with. */
+/* A control certificate, and the log position of the list that accompanies it. */
 struct credentials {
     const struct hm_root_key *root; /* NULL: there is no certificate */
     uint64_t cluster;
@@ -321,7 +322,7 @@ static struct credentials credentials_of(const struct cluster *cluster, struct v
     return (struct credentials){test_root(), view->cluster, from.key, {view->epoch, FORGED_INDEX}};
 }
 
-/* Sends a host a list that contains only the sender. True: the host trusts the sender. */
+/* Sends a host a list that contains only the sender. Returns true if the host trusts the sender. */
 static bool list_counts(struct cluster *cluster, struct voice from, struct credentials shown)
 {
     struct hm_node *node = cluster->nodes[OTHER];
@@ -383,7 +384,7 @@ TEST(test_a_new_root_key_discards_the_stored_list)
     }
 }
 
-/* Has the leader queued its root key for anyone, after a request of this node? */
+/* Returns true if the leader queues its root key for any node after a request from `requester`. */
 static bool gives_root_key(struct cluster *cluster, size_t requester)
 {
     size_t leader = leader_of(cluster);
@@ -418,7 +419,8 @@ TEST(test_only_a_control_node_gets_the_root_key)
     finish(&cluster);
 }
 
-/* Restarts a host that no control node answers, and tells it a digest. True: it takes it. */
+/* Restarts a host that cannot reach a control node, and sends it a digest. Returns true if the
+ * host accepts the digest. */
 static bool digest_counts(struct cluster *cluster, struct voice from, struct hm_joined digest)
 {
     struct hm_member own = *member_with(cluster, id_of(cluster, OTHER));
@@ -478,15 +480,15 @@ TEST(test_a_revoked_dns_server_is_ignored)
     finish(&cluster);
 }
 
-/* Tells the DNS server the next event of a feed, as the other one. */
+/* Sends the next event of a feed to the DNS server, from the second DNS server. */
 static void tell_event(struct cluster *cluster, uint8_t feed, const struct hm_message *message)
 {
     mislead(cluster, DNS, voice_of(cluster, OTHER_DNS), feed, message);
 }
 
-/* The other DNS server says that all control nodes have left, and so many things more that the
- * events of its revocation seem old. It can also make its victim begin a bootstrap, and not answer.
- */
+/* The second DNS server claims that all control nodes have left, and forges so many more events
+ * that its real revocation looks old. With `bootstraps`, it also makes the victim start a
+ * resync, and never replies. */
 static void hide_control_nodes(bool bootstraps)
 {
     struct cluster cluster;
@@ -551,7 +553,7 @@ TEST(test_false_records_revoke_no_control_node)
     finish(&cluster);
 }
 
-/* Asks for the secret of role dns. True: the question has not been refused. */
+/* Requests the secret of the dns role. Returns true if the request was not rejected. */
 static bool secret_is_asked(struct cluster *cluster, size_t to, struct voice from, size_t of)
 {
     uint64_t refusals = cluster->warnings + cluster->nodes[to]->dropped;
@@ -563,7 +565,7 @@ static bool secret_is_asked(struct cluster *cluster, size_t to, struct voice fro
     return cluster->warnings + cluster->nodes[to]->dropped == refusals;
 }
 
-/* The members that a DNS server knows may be false: here the intruder has role dns or control. */
+/* A DNS server's member list may be forged. Here, it gives the attacker the dns or control role. */
 TEST(test_the_log_decides_who_gets_a_secret)
 {
     struct cluster cluster;
@@ -581,7 +583,8 @@ TEST(test_the_log_decides_who_gets_a_secret)
     finish(&cluster);
 }
 
-/* Whoever may use the control socket would ask in the name of that node. */
+/* Otherwise, anyone with access to the control socket could send requests under the node's
+ * identity. */
 TEST(test_commands_cannot_send_peer_requests)
 {
     static const struct hm_role_call questions[] = {
@@ -618,7 +621,7 @@ static void run_command(struct hm_module_ctx *ctx, const struct hm_role_request 
     }
 }
 
-/* Has the DNS server take each question for a command, and gives one for it. */
+/* Makes the DNS server treat every role request as a command, and returns such a request. */
 static struct hm_message command_for_dns(struct cluster *cluster)
 {
     static struct hm_module module;
@@ -651,7 +654,7 @@ TEST(test_a_false_role_runs_no_command)
     expect_answer(&cluster, HM_NOT_READY, "loaded the members and records");
     assert_int_equal(commands, 0);
 
-    /* Nor does the DNS server pass a command on as its own. */
+    /* Nor does the DNS server forward a command under its own identity. */
     uint64_t index = view_of(&cluster, 0)->index;
     tell(&cluster, 0, &HM_MSG(log_create, .name = hm_name_of("orders")));
     expect_answer(&cluster, HM_OK, "");
@@ -682,7 +685,7 @@ TEST(test_a_command_of_a_true_role_needs_no_control_node)
     finish(&cluster);
 }
 
-/* They go by way of different control nodes. */
+/* The requests travel through different control nodes. */
 TEST(test_a_request_that_many_have_overtaken_is_made)
 {
     struct cluster cluster;
@@ -730,7 +733,7 @@ TEST(test_a_host_lends_no_node_its_membership)
     run_for(&cluster, 1000);
     assert_int_equal(view_of(&cluster, 0)->index, index);
 
-    /* Nor does it send its own requests to him. */
+    /* The node does not send its own requests to the attacker either. */
     for (int i = 0; i < 40; i++) {
         tell(&cluster, OTHER,
              i % 2 ? &HM_MSG(log_list) : &HM_MSG(log_query, .name = hm_name_of("orders")));
@@ -755,7 +758,8 @@ TEST(test_a_host_gives_itself_no_address)
     finish(&cluster);
 }
 
-/* A stream says where its answers go. The node would take them for its own. */
+/* A stream specifies its reply address. The node would treat replies sent to itself as its own
+ * messages. */
 TEST(test_no_node_has_a_node_answer_itself)
 {
     struct cluster cluster;
@@ -791,7 +795,7 @@ TEST(test_a_revoked_control_node_decides_nothing)
     run_for(&cluster, 20000);
     assert_false(is_permitted(&cluster, revoked.key, NULL));
     assert_int_equal(members(&cluster, leader_of(&cluster)), 6);
-    /* Of two voters the leader goes on alone. */
+    /* With two voters left, the leader continues alone. */
     cluster.dead[number] = true;
     revoke_node(&cluster, 3 - number - leader_of(&cluster));
     run_for(&cluster, 5000);
@@ -829,7 +833,7 @@ TEST(test_a_revoked_voter_that_has_failed_keeps_no_other_from_leaving)
     finish(&cluster);
 }
 
-/* One host sends them from many addresses. */
+/* One host sends the requests from many addresses. */
 TEST(test_waiting_requests_leave_space_for_others)
 {
     struct cluster cluster;
@@ -865,7 +869,7 @@ TEST(test_a_flood_of_requests_leaves_space_for_others)
     finish(&cluster);
 }
 
-/* Not from a host, nor by way of a control node whose log grows. */
+/* Neither a host nor a control node that would forward the query reveals anything. */
 TEST(test_the_cluster_key_alone_learns_nothing_of_checks)
 {
     struct cluster cluster;

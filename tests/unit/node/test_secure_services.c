@@ -1,5 +1,5 @@
-/* The pushed services of a member count by its signature. Whoever passes them
- * on cannot change them (docs/security/node-keys.md). */
+/* Tests that the services that a member pushes are authenticated by the member's signature, so
+ * that a relaying node cannot modify them (docs/security/node-keys.md). */
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/consumer/initial_sync_internal.h"
 #include "core/node/runtime/outgoing_requests.h"
@@ -61,7 +61,8 @@ TEST(test_a_signed_config_spreads_without_a_quorum)
     finish(&cluster);
 }
 
-/* Restarts the DNS server. The other one lends it the true members, and this one record. */
+/* Restarts the DNS server. The second DNS server gives it the true member list and `record`,
+ * both unverified. */
 static void lend_record(struct cluster *cluster, struct hm_record record)
 {
     struct hm_member members[7];
@@ -94,7 +95,8 @@ static void end_outage(struct cluster *cluster)
     assert_true(hm_initial_sync_is_proved(cluster->nodes[DNS]));
 }
 
-/* Lends the record of a host with the last config, which is returned, in `config`. */
+/* Supplies an unverified host record with the highest config version. Returns the state, and
+ * stores the config in `config`. */
 static struct hm_host_state lend_config(struct cluster *cluster, struct hm_buf *config)
 {
     HM_LOCAL(hm_buf, value);
@@ -114,7 +116,7 @@ TEST(test_the_services_of_an_unverified_record_end_with_it_and_never_spread)
     begin(&cluster);
     struct hm_id host = id_of(&cluster, OTHER);
     struct hm_host_state lie = lend_config(&cluster, &config);
-    pass_on(&cluster, lie); /* which has it tell others of that host */
+    pass_on(&cluster, lie); /* makes the consumer share that host's config */
     assert_true(serves_last_config(&cluster, DNS, host));
     cluster.dead[OTHER_DNS] = false;
     run_for(&cluster, 3000);
@@ -125,7 +127,7 @@ TEST(test_the_services_of_an_unverified_record_end_with_it_and_never_spread)
     finish(&cluster);
 }
 
-/* The borrowed config may be a true one that the recovered log has lost. */
+/* The unverified config may be a real config that the recovered log has lost. */
 TEST(test_unverified_services_stay_for_a_minute_after_a_recovery)
 {
     HM_LOCAL(hm_buf, config);
@@ -159,7 +161,7 @@ TEST(test_a_config_of_an_earlier_start_is_not_repeated)
     HM_LOCAL(hm_buf, bytes);
     struct cluster cluster;
     begin(&cluster);
-    struct hm_id id = id_of(&cluster, OTHER_DNS); /* it has no role host, and so no record */
+    struct hm_id id = id_of(&cluster, OTHER_DNS); /* it lacks the host role, so it has no record */
     struct hm_host_state old = last_config(&cluster, id, NULL, &config);
     old.version.boot = member_with(&cluster, id)->boot - 1;
     pass_on(&cluster, hm_host_state_sign(key_of(&cluster, OTHER_DNS), cluster.nodes[0]->cluster,
@@ -168,7 +170,8 @@ TEST(test_a_config_of_an_earlier_start_is_not_repeated)
     finish(&cluster);
 }
 
-/* Has the other DNS server ask to keep a device. True: the log has it so. */
+/* Makes the second DNS server request a lease for a lite client. Returns true if the lease is
+ * committed. */
 static bool keep_counts(struct cluster *cluster, struct hm_id id, uint32_t lease_ms, uint64_t seq)
 {
     HM_LOCAL(hm_buf, config);
@@ -226,7 +229,7 @@ TEST(test_the_removal_brake_keeps_nothing_of_a_revoked_host)
     finish(&cluster);
 }
 
-/* Without that record role dc would lead the visitors of a site to its backends. */
+/* Without that record, the dc role would send a site's clients directly to its backends. */
 TEST(test_the_last_nginx_stays_recorded_when_it_is_revoked)
 {
     struct hm_module nginx = dns_module;

@@ -1,5 +1,6 @@
-/* A node that starts while no control node answers may get false members from a consumer
- * (docs/security/index.md). Nothing that counts may follow from such a view. */
+/* Tests unverified membership views. A node that starts while no control node is reachable may
+ * get a forged member list from a consumer (docs/security/index.md). No security decision may
+ * depend on such a view. */
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/node/control/cluster_bootstrap.h"
@@ -16,7 +17,7 @@
 #include "core/wire/message.h"
 #include "tests/unit/secure_world.h"
 
-/* Tells a node the next event of feed `members`. */
+/* Sends a node the next event of the `members` feed. */
 static void tell_event(struct cluster *cluster, size_t to, struct voice from,
                        const struct hm_message *event)
 {
@@ -80,9 +81,10 @@ TEST(test_a_host_queries_no_false_member_of_a_role)
         assert_false(hm_id_equal(requested, &ghost.id));
         direct += !hm_peers_is_control(cluster.nodes[0], requested);
     }
-    assert_true(direct > 0); /* true ones are asked without a control node */
+    assert_true(direct > 0); /* real members are still queried directly */
 
-    /* Nor does he get what is meant for a true one, by telling his address for it. */
+    /* The attacker cannot intercept a real member's messages by claiming a new address for that
+     * member. */
     struct hm_member moved = *member_with(&cluster, id_of(&cluster, DNS));
     moved.feeds = 0;
     tell_event(&cluster, OTHER, ghost, &HM_MSG(member_changed, moved));
@@ -90,7 +92,7 @@ TEST(test_a_host_queries_no_false_member_of_a_role)
     finish(&cluster);
 }
 
-/* An observer is told that a member is where nothing answers. */
+/* An observer receives a forged address for a member, at which nothing responds. */
 TEST(test_a_report_counts_for_the_address_in_the_log_alone)
 {
     struct cluster cluster;
@@ -103,7 +105,7 @@ TEST(test_a_report_counts_for_the_address_in_the_log_alone)
         &cluster.nodes[leader_of(&cluster)]->member_removal->decision;
     run_for(&cluster, 20000);
     assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &moved.id), HM_SWIM_STATE_GONE);
-    assert_int_equal(decision->count, 0); /* a voice that counts would keep its inquiry open */
+    assert_int_equal(decision->count, 0); /* an accepted report would keep the inquiry open */
     cluster.dead[HOST] = true;
     run_for(&cluster, 10000);
     assert_null(member_with(&cluster, moved.id));
@@ -177,7 +179,7 @@ TEST(test_the_cluster_key_alone_causes_no_bootstrap)
     }
 }
 
-/* The attacker has an address under `join`, and so learns the number of a join. */
+/* The attacker has an address under `join`, and therefore learns the call id of a join. */
 TEST(test_a_new_node_follows_only_a_control_certificate)
 {
     for (int is_certified = 0; is_certified < 2; is_certified++) {
@@ -210,7 +212,7 @@ static bool status_has(struct hm_node *node, const char *text)
     return strstr(verdict, text);
 }
 
-/* Its neighbours answer it, so nothing else shows that it is cut off. */
+/* The consumer's neighbors still respond, so nothing else reveals the partition. */
 TEST(test_a_consumer_reports_that_no_control_node_answers)
 {
     struct cluster cluster;
@@ -222,14 +224,14 @@ TEST(test_a_consumer_reports_that_no_control_node_answers)
     run_for(&cluster, 80000);
     assert_true(status_has(node, "no control node responds"));
     assert_true(node->known_members->fresh_at <
-                cluster.now + 60000); /* it looks under join:, too */
+                cluster.now + 60000); /* it also tries the `join` addresses */
     cluster.no_streams[DNS] = false;
     run_for(&cluster, 6000);
     assert_false(status_has(node, "but"));
     finish(&cluster);
 }
 
-/* Answers a join of a node, as a stranger who was asked. */
+/* Rejects a node's join request, as an unknown peer that received the request. */
 static void refuse_join(struct cluster *cluster, size_t to, uint16_t status, const char *reason)
 {
     uint64_t call =
@@ -345,7 +347,8 @@ TEST(test_a_node_that_once_waited_follows_a_recovery_at_any_address)
     finish(&cluster);
 }
 
-/* The join that it has sent for the claim was passed on, so the control node asks for another. */
+/* The join that the node sent to verify the claim was forwarded, so the control node requests a
+ * new join. */
 TEST(test_a_recovery_is_followed_by_the_answer_to_a_later_join)
 {
     struct cluster cluster;
@@ -361,7 +364,8 @@ TEST(test_a_recovery_is_followed_by_the_answer_to_a_later_join)
     finish(&cluster);
 }
 
-/* Otherwise his claims would use up each turn to ask, while a true recovery waits. */
+/* Otherwise, the attacker's claims would use up every verification attempt and delay a real
+ * recovery. */
 TEST(test_a_forged_control_claim_is_checked_with_the_real_control_nodes)
 {
     struct cluster cluster;
@@ -390,7 +394,8 @@ TEST(test_a_claimed_restore_is_forgotten_after_a_minute)
     finish(&cluster);
 }
 
-/* The observer is told a false address until it finds the member gone, and then the true one. */
+/* The observer has a forged address until it finds the member unreachable, and then receives the
+ * real address. */
 TEST(test_what_was_found_at_one_address_does_not_count_for_another)
 {
     struct cluster cluster;
@@ -407,7 +412,7 @@ TEST(test_what_was_found_at_one_address_does_not_count_for_another)
 
 /* ---- roles that were given up ---- */
 
-/* It stays a voter until another control node takes its place. */
+/* The node stays a voter until another control node replaces it. */
 TEST(test_a_voter_that_is_a_host_now_has_no_voice)
 {
     struct cluster cluster;
@@ -433,7 +438,8 @@ TEST(test_a_voter_that_is_a_host_now_has_no_voice)
     finish(&cluster);
 }
 
-/* A node that starts without a control node borrows the records from those in its list. */
+/* A node that starts without a control node fetches unverified records from the nodes in its
+ * list. */
 TEST(test_a_dns_server_that_is_a_host_now_leaves_the_lists)
 {
     struct cluster cluster;
@@ -449,7 +455,7 @@ TEST(test_a_dns_server_that_is_a_host_now_leaves_the_lists)
     finish(&cluster);
 }
 
-/* ---- joins in the name of another; the numbers of its joins are no secret ---- */
+/* ---- forged joins; the call ids of a node's joins are not secret ---- */
 
 static struct hm_message last_join_of(struct cluster *cluster, size_t number)
 {
@@ -541,7 +547,7 @@ static bool gets(struct hm_node *node, struct voice to, const struct hm_message 
     return hm_node_judge_receiver(node, &to.id, &to.key, hm_buf_view(&payload)) == HM_OK;
 }
 
-/* What was queued for it has the values of records. */
+/* The messages that were queued for the real node contain record values. */
 TEST(test_another_key_gets_refusals_alone_after_a_removal)
 {
     struct cluster cluster;
@@ -561,7 +567,7 @@ TEST(test_another_key_gets_refusals_alone_after_a_removal)
     finish(&cluster);
 }
 
-/* A voter that was off keeps its place, and a question may have waited. */
+/* An offline voter remains in the configuration, and a request may have been pending. */
 TEST(test_a_revoked_key_gets_no_entries_and_no_answers)
 {
     struct cluster cluster;
@@ -581,7 +587,8 @@ TEST(test_a_revoked_key_gets_no_entries_and_no_answers)
     finish(&cluster);
 }
 
-/* Within a batch of events a neighbour may have lost its role, or be a voter that is no member. */
+/* Within a batch of events, a neighbor may have lost its role, or may be a voter that is not a
+ * member. */
 TEST(test_no_record_goes_to_a_former_neighbour)
 {
     struct cluster cluster;
@@ -595,7 +602,7 @@ TEST(test_no_record_goes_to_a_former_neighbour)
     finish(&cluster);
 }
 
-/* It may have been queued before the revocation. */
+/* The request may have been queued before the revocation. */
 TEST(test_a_plain_host_queries_no_revoked_node)
 {
     struct cluster cluster;
@@ -609,7 +616,7 @@ TEST(test_a_plain_host_queries_no_revoked_node)
     finish(&cluster);
 }
 
-/* Answers to it have rows and zones. */
+/* Replies to a host can contain rows and zones. */
 TEST(test_nothing_is_sent_to_a_false_plain_host)
 {
     struct cluster cluster;
@@ -621,8 +628,8 @@ TEST(test_nothing_is_sent_to_a_false_plain_host)
     finish(&cluster);
 }
 
-/* Whichever part of a node sends them. A voter that has come back as a plain host keeps its place
- * in the log until it is replaced. */
+/* This holds for every subsystem. A voter that has returned as a plain host stays in the Raft
+ * configuration until it is replaced. */
 TEST(test_values_of_records_go_to_nodes_with_all_records_alone)
 {
     const struct hm_message secrets[] = {HM_MSG(append),

@@ -9,7 +9,7 @@ struct hm_id id_of(uint8_t number)
     return (struct hm_id){{number, 0, 0, 0, 1, 0, number}}; /* derived from a key of its own */
 }
 
-/* Each state stands in a replica, as in a log. */
+/* Each state is wrapped in a replica, as in a log. */
 static struct hm_replica replicas[2];
 
 struct hm_replica *replica_of(const struct hm_state *state)

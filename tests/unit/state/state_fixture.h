@@ -1,4 +1,5 @@
-/* The replicated state in a replica, as in a log, and requests that many tests send to it. */
+/* Fixture that wraps the replicated state in a replica, as a log does, and builds common
+ * requests. */
 #pragma once
 
 #include "core/log/replica.h"

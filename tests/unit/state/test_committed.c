@@ -1,4 +1,4 @@
-/* Rules of the replicated state for committed records. */
+/* Tests the rules of the replicated state for committed records. */
 #include "core/state/state.h"
 #include "tests/unit/state/state_fixture.h"
 #include "tests/unit/test.h"
@@ -11,8 +11,8 @@ static uint64_t version_of(const struct hm_view *view, const char *scope)
     return hm_records_version(&view->records, &name);
 }
 
-/* Nobody sees half of a write. Voters of level 2 decide as their release did: an event for each
- * change. The records are the same. */
+/* A write is never seen half applied. Voters at feature level 2 behave like their release, with
+ * one event per change, and produce the same records. */
 TEST(test_a_write_is_one_event)
 {
     struct hm_name zones = hm_name_of("dns.zones");
@@ -40,7 +40,7 @@ TEST(test_a_write_is_one_event)
     assert_null(hm_records_find(&view->records, &zones, a));
     assert_int_equal(hm_records_find(&view->records, &other, a)->index, view->index);
     assert_int_equal(hm_records_find(&view->records, &zones, b)->index, view->index);
-    /* What changes nothing is no event, and a single change is told as ever. */
+    /* A write that changes nothing emits no event, and a single change emits an ordinary event. */
     write.request_write.changes = changes + 3;
     write.request_write.changes_count = 2;
     assert_int_equal(apply(state, 1, 2, &write).events, 0);
@@ -52,10 +52,10 @@ TEST(test_a_write_is_one_event)
     free_state(state);
 }
 
-/* ---- places ---- */
+/* ---- host address records ---- */
 
-/* What the record of a host's place says: "NAME IP", then "braked" where it is so; "": there is
- * none. */
+/* Formats a host's address record as "NAME IP", followed by "braked" if that applies. Returns ""
+ * if there is no record. */
 static const char *place_of(const struct hm_view *view, uint8_t number)
 {
     static char text[128];
@@ -77,7 +77,8 @@ static struct hm_outcome come(struct hm_state *state, struct hm_member member)
         &(struct hm_message){.kind = HM_MSG_request_join, .request_join = {.member = member}});
 }
 
-/* A member has its place from its first config on, and only another place is another event. */
+/* A member gets its address record with its first config, and only a changed address emits
+ * another event. */
 TEST(test_a_host_has_a_location)
 {
     struct hm_state *state = founded();
@@ -87,7 +88,7 @@ TEST(test_a_host_has_a_location)
     assert_string_equal(place_of(view, 2), "");
     struct hm_outcome first = change_host(state, 2, 1, "", "");
     assert_int_equal(first.events, 2);
-    assert_int_equal(first.index, view->index - 1); /* that of the config */
+    assert_int_equal(first.index, view->index - 1); /* the index of the config event */
     assert_string_equal(place_of(view, 2), "web1 10.0.0.2");
     assert_int_equal(change_host(state, 2, 2, "", "").events, 1);
     assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 1);
@@ -139,7 +140,7 @@ TEST(test_a_lite_host_has_a_location)
     free_state(state);
 }
 
-/* ---- events that are held ---- */
+/* ---- retained events ---- */
 
 /* Writes records of this size, each an event of its own: voters of level 2 do so. */
 static uint64_t write_large(struct hm_state *state, uint64_t seq, uint32_t count, size_t size)
@@ -180,8 +181,8 @@ static void assert_same(const struct hm_state *a, const struct hm_state *b)
     hm_buf_fini(&second);
 }
 
-/* Large records do not fill the memory of control nodes with their past. All voters hold the same
- * events, also one that began with a snapshot. */
+/* The history of large records must not fill the memory of control nodes. All voters retain the
+ * same events, including a voter that started from a snapshot. */
 TEST(test_events_are_limited_in_bytes)
 {
     struct hm_state *state = founded();
@@ -191,9 +192,9 @@ TEST(test_events_are_limited_in_bytes)
     uint64_t fit = HM_STATE_EVENTS_BYTES_MAX / size;
     for (uint64_t seq = 1; seq <= fit + 10; seq++) {
         assert_true(write_large(state, seq, 1, size) <=
-                    fit + FOUNDED_EVENTS); /* and the founding */
+                    fit + FOUNDED_EVENTS); /* plus the bootstrap events */
     }
-    /* Those of the last request are all there, whatever they come to. */
+    /* The events of the last request are all retained, regardless of their size. */
     assert_int_equal(write_large(state, 1000, 200, size), 1);
     hm_replica_snapshot(replica_of(state), true, &snapshot);
     assert_true(snapshot.size <

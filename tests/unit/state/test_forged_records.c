@@ -1,4 +1,4 @@
-/* Records that no honest writer makes: their readers neither hang nor harm the other records. */
+/* Tests forged records. Code that reads them must neither hang nor affect other records. */
 #include "core/state/view.h"
 #include "tests/unit/test.h"
 

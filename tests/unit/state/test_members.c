@@ -1,4 +1,4 @@
-/* The table of members: look-ups, and the memory for 100,000 members. */
+/* Tests the member table: lookups, and memory use with 100,000 members. */
 #include "core/base/random.h"
 #include "core/state/members.h"
 #include "tests/unit/test.h"
@@ -35,7 +35,7 @@ static size_t count_by_walk(const struct hm_members *members, const char *role)
     return count;
 }
 
-/* More lists of roles than are shared; everything stays found. */
+/* Uses more distinct role lists than can be shared. Every member must still be found. */
 TEST(test_it_finds_what_it_holds)
 {
     struct hm_members members = {0};
@@ -71,7 +71,7 @@ TEST(test_it_finds_what_it_holds)
             count_by_walk(&members, "r7");
         }
     }
-    hm_members_put(&members, members.items[0]); /* its own */
+    hm_members_put(&members, members.items[0]); /* an entry from the table itself */
     hm_members_fini(&members);
 }
 

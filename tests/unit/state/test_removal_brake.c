@@ -1,5 +1,5 @@
-/* The removal brake: when many hosts of a service fail at once, the members are removed, but their
- * instances stay for a while, as suspect. */
+/* Tests the removal brake. When many hosts of a service fail together, the members are removed,
+ * but their instances remain for a while, marked as suspect. */
 #include "core/base/memory.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"
@@ -61,7 +61,7 @@ static void join(struct world *world, uint8_t number, const char *name)
 
 #define VHOSTS_MAX 1000u
 
-/* A host with one service, and so many virtual hosts, the first of the service's name. */
+/* Gives a host one service with `vhosts` virtual hosts. The first is named after the service. */
 static void serve_at(struct world *world, uint8_t number, const char *service, uint64_t seq,
                      uint32_t vhosts)
 {
@@ -153,7 +153,7 @@ static bool is_served(const struct world *world, uint8_t number)
     return found;
 }
 
-/* Its place, from which zones are made, says the same. */
+/* Also checks that the host's address record, from which zones are built, agrees. */
 static bool is_braked(const struct world *world, uint8_t number)
 {
     struct hm_braked braked;
@@ -173,7 +173,7 @@ static bool has_vhost(const struct world *world, const char *vhost)
                            hm_bytes_of_text(vhost)) != NULL;
 }
 
-/* What the counts say of hosts 11..: members, served, braked. */
+/* Checks how many of the hosts from 11 on are members, served and braked. */
 static void expect(const struct world *world, uint8_t hosts, size_t members, size_t served,
                    size_t braked)
 {
@@ -191,7 +191,7 @@ static void expect(const struct world *world, uint8_t hosts, size_t members, siz
 TEST(test_a_batch_is_kept_and_released)
 {
     struct world world;
-    found(&world, 6); /* five of web, one of api */
+    found(&world, 6); /* five web hosts, one api host */
     fail_hosts(&world, 11, 3);
     expect(&world, 6, 3, 6, 3);
     world.now_ms += BRAKE_MS - 1;
@@ -207,10 +207,11 @@ TEST(test_a_batch_is_kept_and_released)
 TEST(test_half_is_not_more_than_half)
 {
     struct world world;
-    found(&world, 7); /* six of web */
+    found(&world, 7); /* six web hosts */
     fail_hosts(&world, 11, 3);
     expect(&world, 7, 4, 4, 0);
-    /* The fourth of six is: those that went before come back. */
+    /* The fourth of six failures triggers the brake, which restores the hosts that failed
+     * earlier. */
     world.now_ms += 9000;
     fail_hosts(&world, 14, 1);
     expect(&world, 7, 3, 7, 4);
@@ -220,7 +221,7 @@ TEST(test_half_is_not_more_than_half)
 TEST(test_one_by_one)
 {
     struct world world;
-    found(&world, 4); /* three of web */
+    found(&world, 4); /* three web hosts */
     fail_hosts(&world, 11, 1);
     expect(&world, 4, 3, 3, 0);
     assert_true(has_vhost(&world, "web.example"));
@@ -233,7 +234,7 @@ TEST(test_one_by_one)
     world.now_ms += BRAKE_MS;
     release(&world);
     expect(&world, 4, 1, 1, 0);
-    assert_true(has_vhost(&world, "web.example")); /* its service's for another day */
+    assert_true(has_vhost(&world, "web.example")); /* reserved for its service for a day */
     world.now_ms += 24u * 3600u * 1000u;
     release(&world);
     assert_false(has_vhost(&world, "web.example"));
@@ -256,7 +257,7 @@ TEST(test_slow_failures_are_failures)
 TEST(test_two_hosts_are_no_disaster)
 {
     struct world world;
-    found(&world, 3); /* two of web: all of them */
+    found(&world, 3); /* two web hosts, and both fail */
     fail_hosts(&world, 11, 2);
     expect(&world, 3, 1, 1, 0);
     close_state(&world);
@@ -265,13 +266,14 @@ TEST(test_two_hosts_are_no_disaster)
 TEST(test_a_host_that_returns)
 {
     struct world world;
-    found(&world, 5); /* four of web */
+    found(&world, 5); /* four web hosts */
     fail_hosts(&world, 11, 3);
     expect(&world, 5, 2, 5, 3);
-    /* With its disk: what it had is its own again, and failing once more it is one of one. */
+    /* A host that returns with its disk regains its services, and a further failure is counted
+     * alone. */
     join(&world, 11, "h11");
     assert_true(is_served(&world, 11) && !is_braked(&world, 11));
-    /* With a new disk: what was kept of its old id goes. */
+    /* If a host returns with a new disk, the records of its old id are removed. */
     join(&world, 31, "H12");
     assert_false(is_served(&world, 12));
     assert_true(is_braked(&world, 13));
@@ -281,7 +283,8 @@ TEST(test_a_host_that_returns)
     close_state(&world);
 }
 
-/* What the brake knows is in a snapshot: a node that starts from one decides alike. */
+/* The brake's state is part of the snapshot, so a node that starts from it makes the same
+ * decisions. */
 TEST(test_a_snapshot_in_between)
 {
     struct world worlds[2];
@@ -314,12 +317,12 @@ static bool is_past(const struct world *world, const char *name)
     return hm_state_past_host(world->state, &wanted, &arena, &host) && host.config.size;
 }
 
-/* A backup has the services of a machine that is away for up to a day. The brake counts the last
- * seconds only. */
+/* A backup includes the services of a machine that has been offline for up to a day. The removal
+ * brake counts only failures in the last few seconds. */
 TEST(test_past_hosts)
 {
     struct world world;
-    found(&world, 4); /* three of web */
+    found(&world, 4); /* three web hosts */
     fail_hosts(&world, 11, 1);
     fail_hosts(&world, 12, 1);
     assert_true(is_past(&world, "H11") && !is_past(&world, "h13"));
@@ -395,7 +398,7 @@ static void keep_five(struct world *world)
     }
 }
 
-/* They fall silent one after the other, as their leases end. */
+/* The lite clients time out one after the other, as their leases expire. */
 TEST(test_lite_hosts_that_lapse_together_stay)
 {
     struct world world;
@@ -403,7 +406,8 @@ TEST(test_lite_hosts_that_lapse_together_stay)
     lapse(&world, 51, 3, true);
     world.now_ms += 1000;
     lapse(&world, 52, 3, true);
-    assert_false(is_served(&world, 51) || is_lite(&world, 52)); /* two may well be dead */
+    /* Two failures do not trigger the brake. */
+    assert_false(is_served(&world, 51) || is_lite(&world, 52));
     world.now_ms += 1000;
     lapse(&world, 53, 3, true);
     for (uint8_t i = 51; i <= 53; i++) {
@@ -411,18 +415,18 @@ TEST(test_lite_hosts_that_lapse_together_stay)
     }
     world.now_ms += 100;
     lapse(&world, 54, 3, true);
-    lapse(&world, 54, 3, true); /* whoever goes on with its lease finds it silent, too */
+    lapse(&world, 54, 3, true); /* the keeper that adopts the lease also reports a timeout */
     assert_true(is_served(&world, 54) && is_braked(&world, 54) && !is_braked(&world, 55));
-    keep(&world, 51, 2); /* heard again, with nothing new to say */
+    keep(&world, 51, 2); /* returns with an unchanged config */
     assert_true(is_served(&world, 51) && !is_braked(&world, 51));
     lapse(&world, 51, 3, true);
     assert_true(is_served(&world, 51) && is_braked(&world, 51));
-    keep(&world, 52, 4); /* heard again */
+    keep(&world, 52, 4); /* returns */
     assert_true(is_served(&world, 52) && is_lite(&world, 52) && !is_braked(&world, 52));
-    lapse(&world, 53, 5, false); /* heard again to say that it goes */
+    lapse(&world, 53, 5, false); /* returns in order to withdraw */
     assert_false(is_served(&world, 53) || is_lite(&world, 53) || is_braked(&world, 53));
     world.now_ms += BRAKE_MS;
-    assert_int_equal(release(&world), 5); /* 51 and 54: each with its mark; and their places */
+    assert_int_equal(release(&world), 5); /* two events each for 51 and 54, plus their addresses */
     for (uint8_t i = 51; i <= 55; i++) {
         bool lives = i == 52 || i == 55;
         assert_true(is_served(&world, i) == lives && is_lite(&world, i) == lives);
@@ -435,21 +439,21 @@ TEST(test_lite_hosts_that_go_are_not_a_mass_failure)
 {
     struct world world;
     keep_five(&world);
-    for (uint8_t i = 51; i <= 53; i++) { /* of their own will */
+    for (uint8_t i = 51; i <= 53; i++) { /* voluntary withdrawals */
         lapse(&world, i, 3, false);
     }
     lapse(&world, 54, 3, true);
     assert_false(is_served(&world, 54));
     keep(&world, 51, 4);
-    lapse(&world, 51, 5, true); /* over and over the same one */
+    lapse(&world, 51, 5, true); /* the same client fails repeatedly */
     keep(&world, 51, 6);
     lapse(&world, 51, 7, true);
     assert_false(is_served(&world, 51));
     close_state(&world);
 }
 
-/* Members and lite hosts of one service are one accident; and what was counted is counted anew
- * when others come. */
+/* Failures of members and of lite clients of one service are counted together. The count is
+ * recomputed when more hosts fail. */
 TEST(test_members_and_lite_hosts_together)
 {
     struct world world;
@@ -471,7 +475,8 @@ TEST(test_members_and_lite_hosts_together)
     close_state(&world);
 }
 
-/* The third makes it an accident, though its own service has enough others and it goes itself. */
+/* The third failure triggers the brake, although that host is itself removed because its service
+ * has enough other instances. */
 TEST(test_the_third_is_of_another_service)
 {
     struct world world;
@@ -492,9 +497,8 @@ TEST(test_the_third_is_of_another_service)
     close_state(&world);
 }
 
-/* Machines that start from nothing come back under new ids: what was kept of the old ones ends with
- * that. All come in one batch; where that would be more than is done at once, the rest is to ask
- * again. */
+/* Machines that start from scratch return under new ids, which removes the records of their old
+ * ids. All join in one batch. If that exceeds the limit for one request, the rest must retry. */
 TEST(test_many_return_under_new_ids)
 {
     struct world world;

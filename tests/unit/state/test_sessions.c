@@ -1,4 +1,5 @@
-/* Sessions of members in the event log, when a member is removed and returns with the same id. */
+/* Tests a member's sessions in the event log when the member is removed and rejoins with the
+ * same id. */
 #include "core/log/replica.h"
 #include "core/state/state.h"
 #include "tests/authorized_joins.h"
@@ -48,7 +49,8 @@ static struct hm_outcome write(uint8_t number, uint64_t seq)
                                       .request_write = {.changes = &change, .changes_count = 1}});
 }
 
-/* Removed and in again, it repeats what it had asked for before: that may have happened. */
+/* A member that was removed and rejoined repeats an earlier request, which may already have been
+ * applied. */
 TEST(test_a_member_that_returns_repeats_nothing)
 {
     struct hm_state *state = hm_state_new();
@@ -73,7 +75,7 @@ TEST(test_a_member_that_returns_repeats_nothing)
     assert_int_equal(retry.status, HM_OK);
     assert_int_equal(retry.index, fresh.index);
     assert_int_equal(retry.events, 0);
-    /* Who asked for nothing before needs no session yet. */
+    /* A member without earlier requests needs no session yet. */
     size_t sessions = replica.sessions.count;
     assert_int_equal(join(3, "b", 0).status, HM_OK);
     assert_int_equal(replica.sessions.count, sessions);
@@ -81,8 +83,8 @@ TEST(test_a_member_that_returns_repeats_nothing)
     hm_state_free(state);
 }
 
-/* A snapshot may say that a session was used after the log's time. Sessions that are used before
- * that one end in their time all the same, here and where the snapshot is newer. */
+/* A snapshot may contain a session that was used after the log time. Sessions that were used
+ * earlier still expire on time, both here and on a node with a newer snapshot. */
 TEST(test_sessions_end_though_one_is_ahead)
 {
     struct hm_sessions sessions = {0};

@@ -1,5 +1,5 @@
-/* The state machine of the cluster: which requests are accepted, their events, and that a snapshot
- * is complete. */
+/* Tests the cluster's state machine: which requests it accepts, which events it emits, and that
+ * snapshots are complete. */
 #include "core/base/memory.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"
@@ -17,12 +17,12 @@ TEST(test_joins_are_decided)
     assert_int_equal(taken.status, HM_NAME_TAKEN);
     assert_non_null(strstr(taken.reason, "10.0.0.2"));
     assert_int_equal(taken.events, 0);
-    /* The same node again has restarted: that is no event. */
+    /* A repeated join means that the node has restarted, which emits no event. */
     struct hm_outcome again = join(state, 2, "web1");
     assert_int_equal(again.status, HM_OK);
     assert_int_equal(again.events, 0);
     assert_int_equal(hm_state_view(state)->members.count, 2);
-    /* A wrong cluster and a bad name are told. */
+    /* A wrong cluster id and an invalid name are rejected. */
     struct hm_message foreign = {
         .kind = HM_MSG_request_join,
         .request_join = {.member = member_of(9, "x"), .cluster = CLUSTER + 1}};
@@ -35,7 +35,7 @@ TEST(test_joins_are_decided)
     free_state(state);
 }
 
-/* A refusal keeps nobody else of the batch out, nor does one that asks twice. */
+/* Neither a rejected join nor a duplicate join blocks the rest of the batch. */
 TEST(test_joins_are_decided_each_by_itself)
 {
     struct hm_state *state = founded();
@@ -72,7 +72,8 @@ TEST(test_a_restart_elsewhere_is_a_change)
     struct hm_id id = id_of(2);
     const struct hm_member *member = hm_members_find(&hm_state_view(state)->members, &id);
     assert_int_equal(member->addr.ip[3], 200);
-    /* So is another release: the feature level rises only when all are known to support it. */
+    /* A new release also emits an event, because the feature level rises only when all members
+     * are known to support it. */
     moved.request_join.member.feature++;
     assert_int_equal(apply(state, 2, 0, &moved).events, 1);
     assert_int_equal(apply(state, 2, 0, &moved).events, 0);
@@ -83,7 +84,7 @@ TEST(test_a_restart_elsewhere_is_a_change)
     free_state(state);
 }
 
-/* Nobody there could withdraw its services. */
+/* Without the host role, the node could not withdraw its services. */
 TEST(test_a_node_that_gives_up_role_host_has_no_services)
 {
     struct hm_state *state = founded();
@@ -106,7 +107,7 @@ TEST(test_a_node_that_gives_up_role_host_has_no_services)
     free_state(state);
 }
 
-/* A voter finds out by that that its disk was set back. */
+/* This event lets a voter detect that its disk was rolled back. */
 TEST(test_each_start_of_a_control_node_is_reported)
 {
     struct hm_state *state = new_state();
@@ -165,24 +166,24 @@ TEST(test_the_feature_level_rises_when_all_support_it)
     uint32_t low = HM_FEATURE_LEVEL;
     uint32_t next = low + 1;
     assert_int_equal(hm_state_feature(state), low);
-    /* A cluster of two releases: one by one its members come back with the next. */
+    /* A rolling upgrade: the members return one by one with the next release. */
     assert_int_equal(join_with(state, 2, "web1", next + 1).status, HM_OK);
     assert_int_equal(join_with(state, 3, "web2", low).status, HM_OK);
     assert_int_equal(join_with(state, 1, "c1", next).status, HM_OK);
     assert_int_equal(hm_state_feature(state), low);
     assert_int_equal(join_with(state, 4, "old", low - 1).status, HM_WRONG_FEATURE);
-    /* The last one that lacks it goes. */
+    /* The last member with the old release leaves. */
     apply(state, 1, 0,
           &(struct hm_message){.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(3)}});
     assert_int_equal(hm_state_feature(state), next);
-    /* From now on the older release is out, also as a member that went back to it. */
+    /* From now on, the older release is rejected, even for a member that was downgraded. */
     struct hm_outcome refused = join_with(state, 3, "web2", low);
     assert_int_equal(refused.status, HM_WRONG_FEATURE);
     assert_int_equal(refused.events, 0);
     assert_int_equal(join_with(state, 2, "web1", low).status, HM_WRONG_FEATURE);
     assert_int_equal(join_with(state, 4, "web3", next + 1).status, HM_OK);
     assert_int_equal(hm_state_feature(state), next);
-    /* It is part of the state. */
+    /* The feature level is part of the snapshot. */
     struct hm_buf snapshot = {0};
     struct hm_state *other = new_state();
     hm_replica_snapshot(replica_of(state), true, &snapshot);
@@ -221,12 +222,12 @@ TEST(test_conditions_and_retries)
     assert_int_equal(retry.status, HM_OK);
     assert_int_equal(retry.events, 0);
     assert_int_equal(apply(state, 1, 2, &write).status, HM_CONFLICT);
-    /* One that was refused stays refused, also after other requests of its session. */
+    /* A rejected request stays rejected, even after other requests of its session. */
     struct hm_message unconditional = write_of(&change, NULL);
     assert_int_equal(apply(state, 1, 3, &unconditional).status, HM_OK);
     assert_int_equal(apply(state, 1, 2, &write).status, HM_CONFLICT);
     assert_int_equal(apply(state, 1, 1, &write).status, HM_OK);
-    /* What fell out of the window is never applied again. */
+    /* A request below the session's window is never applied again. */
     assert_int_equal(
         apply(state, 1, 100, &(struct hm_message){.kind = HM_MSG_request_leave}).status, HM_OK);
     assert_int_equal(apply(state, 1, 3, &write).status, HM_SESSION_EXPIRED);
@@ -252,7 +253,7 @@ TEST(test_a_snapshot_is_the_whole_state)
     assert_int_equal(hm_replica_install(replica_of(copy), hm_buf_view(&first)), HM_OK);
     hm_replica_snapshot(replica_of(copy), true, &second);
     assert_true(hm_bytes_equal(hm_buf_view(&first), hm_buf_view(&second)));
-    /* And it goes on the same way. */
+    /* The copy behaves like the original from here on. */
     for (uint8_t i = 2; i < 60; i += 2) {
         struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(i)}};
         assert_int_equal(apply(state, i, 0, &leave).events, apply(copy, i, 0, &leave).events);
@@ -262,7 +263,7 @@ TEST(test_a_snapshot_is_the_whole_state)
     hm_replica_snapshot(replica_of(state), true, &first);
     hm_replica_snapshot(replica_of(copy), true, &second);
     assert_true(hm_bytes_equal(hm_buf_view(&first), hm_buf_view(&second)));
-    /* A cut snapshot is refused and changes nothing. */
+    /* A truncated snapshot is rejected and changes nothing. */
     first.size--;
     assert_int_equal(hm_replica_install(replica_of(copy), hm_buf_view(&first)), HM_BAD_BYTES);
     hm_buf_clear(&first);
@@ -274,7 +275,7 @@ TEST(test_a_snapshot_is_the_whole_state)
     free_state(copy);
 }
 
-/* Whoever is told the events has what a voter has. */
+/* A node that applies only the events has the same state as a voter. */
 TEST(test_a_view_follows_by_events_alone)
 {
     struct hm_state *state = founded();
@@ -286,7 +287,7 @@ TEST(test_a_view_follows_by_events_alone)
     uint64_t newest;
     hm_state_events_held(state, &oldest, &newest);
     assert_int_equal(oldest, 1);
-    for (int round = 0; round < 2; round++) { /* told twice: the second time changes nothing */
+    for (int round = 0; round < 2; round++) { /* applying the events twice changes nothing */
         for (uint64_t i = oldest; i <= newest; i++) {
             assert_int_equal(hm_view_evolve(&view, hm_state_event(state, i)), HM_OK);
         }
@@ -320,7 +321,7 @@ TEST(test_old_events_make_space)
     free_state(state);
 }
 
-/* A retry whose first copy was applied, its answer lost with the leader. */
+/* Retries a request that was applied, but whose reply was lost with the leader. */
 TEST(test_a_retried_host_config_learns_its_index)
 {
     struct hm_state *state = founded();
@@ -334,7 +335,7 @@ TEST(test_a_retried_host_config_learns_its_index)
                                                   .claims_count = 1}};
     struct hm_outcome first = apply(state, 3, 7, &request);
     struct hm_outcome again = apply(state, 3, 7, &request);
-    assert_int_equal(first.events, 2); /* and its place */
+    assert_int_equal(first.events, 2); /* including its address record */
     assert_int_equal(again.events, 0);
     assert_int_equal(again.status, HM_OK);
     assert_int_equal(again.index, first.index);
@@ -342,7 +343,7 @@ TEST(test_a_retried_host_config_learns_its_index)
     free_state(state);
 }
 
-/* Everything that a request emits is still held when it is told. */
+/* Checks that all events of a request are still retained when they are delivered. */
 static void assert_all_held(const struct hm_state *state, const struct hm_outcome *outcome)
 {
     uint64_t newest = hm_state_view(state)->index;
@@ -387,7 +388,7 @@ TEST(test_no_request_emits_more_than_is_held)
     }
     struct hm_message fail = {.kind = HM_MSG_request_fail,
                               .request_fail = {.nodes = gone, .nodes_count = 6}};
-    for (int round = 0; round < 6; round++) { /* what one leaves out the next takes */
+    for (int round = 0; round < 6; round++) { /* each request handles what the last one skipped */
         struct hm_outcome failed = apply(state, 1, 0, &fail);
         assert_all_held(state, &failed);
     }
@@ -401,7 +402,7 @@ TEST(test_no_request_emits_more_than_is_held)
     free_state(state);
 }
 
-/* Who recovers ends the rest of the control plane, and all that it served, at once. */
+/* A recovery removes all other control nodes and their services in one request. */
 TEST(test_all_events_of_a_large_request_are_held)
 {
     struct hm_state *state = founded();
@@ -436,7 +437,7 @@ TEST(test_all_events_of_a_large_request_are_held)
     free_state(state);
 }
 
-/* One write may not open more scopes than there is room for, and the core's always have some. */
+/* A write cannot exceed the scope limit, and capacity is always reserved for the core's scopes. */
 TEST(test_scopes_are_bounded)
 {
     struct hm_state *state = founded();
@@ -464,7 +465,8 @@ TEST(test_scopes_are_bounded)
     join(state, 2, "a");
     assert_int_equal(change_host(state, 2, 1, "v.test", "web").status, HM_OK);
     assert_string_equal(owner_of(state, "v.test"), "web");
-    /* Who is told of more holds the records and counts no versions. */
+    /* A node that receives more scopes than the limit stores their records, but does not track
+     * their versions. */
     struct hm_records records = {0};
     for (int i = 0; i < HM_SCOPES_MAX + 5; i++) {
         char name[16];
@@ -478,7 +480,7 @@ TEST(test_scopes_are_bounded)
     free_state(state);
 }
 
-/* As a snapshot that has so many records, all in one scope, before those of hosts. */
+/* Installs a snapshot with `count` records, all in one scope that sorts before the hosts scope. */
 static void fill_records(struct hm_state *state, uint32_t count)
 {
     struct hm_member first_member = member_of(1, "c1");
@@ -517,12 +519,12 @@ TEST(test_records_are_bounded)
     assert_int_equal(outcome.status, HM_FULL);
     assert_string_equal(outcome.reason,
                         "limit reached: there are already 524288 records, and the limit is 524288");
-    change.key = hm_bytes_of_text("00000007"); /* it is there */
+    change.key = hm_bytes_of_text("00000007"); /* an existing key */
     assert_int_equal(apply(state, 1, 2, &write).status, HM_OK);
     join(state, 2, "a");
     assert_string_equal(change_host(state, 2, 1, "v.test", "web").reason, "");
 
-    /* What is deleted makes room, unless a later change brings it back. */
+    /* A deletion frees capacity, unless a later change in the same write restores the record. */
     struct hm_change returns[] = {change, change, {change.scope, hm_bytes_of_text("new"), true}};
     returns[0].present = false;
     struct hm_change replaced[] = {returns[0], returns[2]};
@@ -540,7 +542,8 @@ TEST(test_records_are_bounded)
     free_state(state);
 }
 
-/* A session is a member's: strangers open none, and their writes are not made. */
+/* Sessions belong to members. A non-member cannot open a session, and its writes are not
+ * applied. */
 TEST(test_unauthenticated_peers_open_no_session)
 {
     struct hm_state *state = founded();
@@ -564,7 +567,8 @@ TEST(test_unauthenticated_peers_open_no_session)
     free_state(state);
 }
 
-/* "ADDRESS ROLE", with " failed" where it has; "none" where there is no record. */
+/* Formats a consumer's record as "ADDRESS ROLE", followed by " failed" if that applies. Returns
+ * "none" if there is no record. */
 static const char *place_of(const struct hm_state *state, const char *name)
 {
     static char text[128];
@@ -607,8 +611,8 @@ static void fail_member(struct hm_state *state, uint8_t number)
                                .request_fail = {.nodes = &gone, .nodes_count = 1}});
 }
 
-/* Of two that leave at once each has seen the other one: the second one stays, with the log of its
- * role or the secret of the DNS keys. */
+/* Two nodes leave concurrently, and each assumes that the other remains. The second leave is
+ * rejected, to preserve the role's log or the secret of the DNS keys. */
 TEST(test_the_last_with_a_role_stays)
 {
     static const char *const kept[][3] = {{"control.logs", "role.names", "names"},
@@ -658,7 +662,7 @@ TEST(test_a_failure_displaces_no_consumer)
     assert_int_equal(joined.index, hm_state_view(state)->index - 1); /* of the join itself */
     assert_string_equal(place_of(state, "dns-1"), "10.0.0.2 dns");
     join(state, 3, "web-1");
-    assert_string_equal(place_of(state, "web-1"), "none"); /* it consumes nothing */
+    assert_string_equal(place_of(state, "web-1"), "none"); /* not a consumer */
     fail_member(state, 2);
     assert_string_equal(place_of(state, "dns-1"), "10.0.0.2 dns failed");
     join_consumer(state, 2, "DNS-1", 2);
@@ -666,7 +670,7 @@ TEST(test_a_failure_displaces_no_consumer)
     join_consumer(state, 2, "DNS-1", 22); /* restarted elsewhere */
     assert_string_equal(place_of(state, "dns-1"), "10.0.0.22 dns");
     uint64_t version = hm_records_version(&hm_state_view(state)->records, &scope);
-    join_consumer(state, 2, "DNS-1", 22); /* nothing new, nothing said */
+    join_consumer(state, 2, "DNS-1", 22); /* no change, so no event */
     assert_int_equal(hm_records_version(&hm_state_view(state)->records, &scope), version);
     struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}};
     apply(state, 2, 0, &leave);
@@ -676,7 +680,7 @@ TEST(test_a_failure_displaces_no_consumer)
     fail_member(state, 4);
     join(state, 5, "dns-2");
     assert_string_equal(place_of(state, "dns-2"), "10.0.0.4 dns failed");
-    /* Nobody writes there. */
+    /* No client may write to this scope. */
     struct hm_change change = {.scope = scope, .key = hm_bytes_of_text("dns-3"), .present = true};
     struct hm_message write = write_of(&change, NULL);
     assert_int_equal(apply(state, 1, 1, &write).status, HM_DENIED);
@@ -692,15 +696,15 @@ TEST(test_few_failed_consumers_are_kept)
         join_consumer(state, i + 10, name, i + 10);
         fail_member(state, i + 10);
     }
-    assert_string_equal(place_of(state, "d90"), "none"); /* those that failed first */
+    assert_string_equal(place_of(state, "d90"), "none"); /* the oldest failures are dropped */
     assert_string_equal(place_of(state, "d89"), "none");
     assert_string_equal(place_of(state, "d88"), "10.0.0.12 dns failed");
     assert_int_equal(hm_state_view(state)->records.count, CONSUMERS_FAILED_MAX + FOUNDED_RECORDS);
     free_state(state);
 }
 
-/* A survivor goes on: a new epoch that names the one before, the other control nodes are out, who
- * serves stays, and no version of a scope is told twice. */
+/* A surviving control node recovers the cluster. The new epoch refers to the previous epoch, the
+ * other control nodes are removed, serving nodes remain, and no scope version is reused. */
 TEST(test_a_survivor_continues)
 {
     struct hm_state *state = founded();
@@ -745,7 +749,7 @@ TEST(test_a_survivor_continues)
     free_state(state);
 }
 
-/* What is committed reaches terminals, logs and scripts on every node. */
+/* Committed text reaches terminals, logs and scripts on every node. */
 TEST(test_texts_have_no_control_characters)
 {
     struct hm_state *state = founded();
@@ -756,7 +760,7 @@ TEST(test_texts_have_no_control_characters)
     struct hm_message joins = {.kind = HM_MSG_request_joins,
                                .request_joins = {.joiners = joiners, .joiners_count = 2}};
     apply(state, 1, 0, &joins);
-    assert_int_equal(hm_state_view(state)->members.count, 2); /* the other one is in */
+    assert_int_equal(hm_state_view(state)->members.count, 2); /* the other joiner was admitted */
     assert_string_equal(change_host(state, 3, 1, "a\n.test", "web").reason,
                         "names and text must not contain control characters");
     struct hm_label tag = {hm_name_of("a\tb")};

@@ -1,5 +1,5 @@
-/* Tokens, authorization records and revocation in the replicated state. The state machine verifies
- * no signature, so the letters here have none. */
+/* Tests tokens, authorization records and revocation in the replicated state. The state machine
+ * does not verify signatures, so the key endorsements (letters) in these tests are unsigned. */
 #include "core/log/replica.h"
 #include "core/state/authorization.h"
 #include "core/state/join_token_rules.h"
@@ -122,7 +122,7 @@ static enum hm_status join(struct world *world, uint16_t key, const char *name, 
     return apply_as(world, key, &HM_MSG(request_join, member_of(world, key, name, roles))).status;
 }
 
-/* Admits a node by the letter, and lets it join. */
+/* Authorizes a node with the endorsement (letter), and joins it. */
 static enum hm_status admit(struct world *world, struct hm_endorsement endorsement, uint16_t key,
                             const char *name, const char *roles)
 {
@@ -216,7 +216,7 @@ static bool is_revoked(struct world *world, uint16_t key)
     return hm_authorization_is_revoked(view_of(world), &id);
 }
 
-/* With a `role` of NULL: is the key authorized at all? */
+/* If `role` is NULL, returns whether the key is authorized at all. */
 static bool is_allowed(struct world *world, uint16_t key, const char *role)
 {
     struct hm_id id = id_of(world, key);

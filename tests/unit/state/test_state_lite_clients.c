@@ -1,4 +1,4 @@
-/* The rules of the state machine for lite clients: names, keepers, versions and expiry. */
+/* Tests the state machine's rules for lite clients: names, keepers, versions and expiry. */
 #include "core/base/memory.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"
@@ -54,15 +54,16 @@ TEST(test_lite_hosts_have_names_and_lease_holders)
     struct hm_lite lite;
     struct hm_name name = hm_name_of("CAM");
     join(state, 2, "dns");
-    assert_int_equal(keep(state, 2, 50, "cam", 2, "cam.test").events, 3); /* and its place */
-    assert_true(hm_view_lite(hm_state_view(state), &name, &lite));        /* without case */
+    /* Including its address record. */
+    assert_int_equal(keep(state, 2, 50, "cam", 2, "cam.test").events, 3);
+    assert_true(hm_view_lite(hm_state_view(state), &name, &lite)); /* case-insensitive */
     assert_string_equal(owner_of(state, "cam.test"), "web");
     assert_int_equal(keep(state, 2, 50, "cam", 2, "cam.test").events, 0); /* a retry */
     assert_int_equal(keep(state, 1, 50, "cam", 2, "cam.test").events, 1); /* another keeper */
     assert_int_equal(keep(state, 1, 50, "cam", 4, "").events, 2);         /* a change */
     assert_string_equal(owner_of(state, "cam.test"), "nobody");
     assert_int_equal(keep(state, 1, 50, "cam", 2, "").status, HM_STALE);
-    /* Names and ids are one host's. */
+    /* A name or id belongs to only one host. */
     struct hm_outcome taken = keep(state, 2, 51, "Cam", 2, "");
     assert_int_equal(taken.status, HM_NAME_TAKEN);
     assert_non_null(strstr(taken.reason, "10.0.1.50:4000"));
@@ -71,14 +72,15 @@ TEST(test_lite_hosts_have_names_and_lease_holders)
     assert_int_equal(keep(state, 2, 50, "other", 6, "").status, HM_EXISTS);
     assert_int_equal(keep(state, 2, 2, "other", 6, "").status, HM_EXISTS);
     assert_int_equal(keep(state, 2, 53, "a.b", 2, "").status, HM_BAD_ARGUMENT);
-    /* Nobody keeps in another's name, nor who is no member. */
+    /* A node cannot hold a lease on behalf of another node, and a non-member cannot hold any
+     * lease. */
     assert_int_equal(keep(state, 9, 54, "stray", 2, "").status, HM_DENIED);
     assert_int_equal(hm_state_view(state)->members.count, 2);
     free_state(state);
 }
 
-/* It has moved, and who keeps it now had not heard of it: what all others serve has this version.
- */
+/* The lite client has moved to a keeper that did not know it. All other nodes already serve a
+ * config with this version. */
 TEST(test_a_version_of_a_lite_host_has_one_config)
 {
     struct hm_state *state = founded();
@@ -123,15 +125,17 @@ TEST(test_lite_hosts_end_once_and_by_the_right_word)
     assert_int_equal(lapse(state, 2, 51, "cam", 5, true).events, 0);         /* another id */
     struct hm_outcome gone = lapse(state, 2, 50, "cam", 5, true);
     assert_int_equal(gone.status, HM_OK);
-    assert_int_equal(gone.events, 3); /* and its virtual host is reserved, and its place gone */
+    assert_int_equal(gone.events, 3); /* also reserves its vhost and removes its address */
     struct hm_lite lite;
     struct hm_name name = hm_name_of("cam");
     assert_false(hm_view_lite(hm_state_view(state), &name, &lite));
     assert_string_equal(owner_of(state, "cam.test"), "web");
     assert_int_equal(lapse(state, 2, 50, "cam", 5, true).events, 0);
     keep(state, 2, 50, "cam", 6, "");
-    assert_int_equal(lapse(state, 1, 50, "cam", 7, false).events, 2); /* its own word */
-    assert_int_equal(keep(state, 2, 50, "cam", 2, "").status, HM_OK); /* begun anew */
+    /* The client itself withdraws. */
+    assert_int_equal(lapse(state, 1, 50, "cam", 7, false).events, 2);
+    /* The lite client has restarted. */
+    assert_int_equal(keep(state, 2, 50, "cam", 2, "").status, HM_OK);
     struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}};
     assert_int_equal(lapse(state, 1, 50, "cam", 3, true).status, HM_DENIED);
     assert_int_equal(apply(state, 2, 0, &leave).status, HM_OK);

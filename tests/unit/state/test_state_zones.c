@@ -1,11 +1,11 @@
-/* The room that the records of DNS zones have in the replicated state. */
+/* Tests the space limits for DNS zone records in the replicated state. */
 #include "tests/unit/state/state_fixture.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>
 #include <string.h>
 
-/* Writes 512 KiB, of which two zones at their own limits have more than a snapshot takes. */
+/* Writes a 512 KiB record. Two zones at their own limits would exceed the size of a snapshot. */
 static enum hm_status write_large(struct hm_state *state, const char *scope, uint32_t key,
                                   bool present)
 {
@@ -32,7 +32,7 @@ TEST(test_zones_leave_space_in_a_snapshot)
     }
     assert_int_equal(write_large(state, "dns.zone_records", 511, true), HM_FULL);
     assert_int_equal(write_large(state, "dns.zone_files", 0, true), HM_FULL);
-    /* Others are written, and so are changes that add nothing. Deletions make room. */
+    /* Writes to other scopes succeed, as do changes that add nothing. Deletions free space. */
     assert_int_equal(write_large(state, "vip.addresses", 0, true), HM_OK);
     assert_int_equal(write_large(state, "dns.zone_records", 0, true), HM_OK);
     assert_int_equal(write_large(state, "dns.zone_records", 0, false), HM_OK);

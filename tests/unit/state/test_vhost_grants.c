@@ -1,4 +1,4 @@
-/* Virtual hosts: which service gets one. */
+/* Tests the rules that grant a virtual host to a service. */
 #include "core/base/random.h"
 #include "core/state/claim_table.h"
 #include "core/wire/tags.h"
@@ -31,7 +31,7 @@ TEST(test_a_service_keeps_its_vhost_while_offline)
     change_host(state, 3, 1, "shop.test", "shop");
     assert_string_equal(change_host(state, 4, 1, "shop.test", "other").reason,
                         "shop.test belongs to service shop");
-    /* One of two is enough. */
+    /* One of the two hosts is enough to keep the virtual host. */
     fail_host(state, 2);
     assert_string_equal(change_host(state, 4, 2, "shop.test", "other").reason,
                         "shop.test belongs to service shop");
@@ -42,13 +42,13 @@ TEST(test_a_service_keeps_its_vhost_while_offline)
     assert_string_equal(change_host(state, 3, 1, "shop.test", "shop").reason, "");
     assert_string_equal(change_host(state, 4, 4, "shop.test", "other").reason,
                         "shop.test belongs to service shop");
-    /* What was withdrawn is not served, and nobody else's either. */
+    /* A withdrawn virtual host is not served, but stays reserved. */
     change_host(state, 3, 2, "", "");
     assert_string_equal(owner_of(state, "shop.test"), "nobody");
     assert_string_equal(change_host(state, 4, 5, "shop.test", "other").reason, AWAY "24" TAKE);
     assert_string_equal(change_host(state, 3, 3, "shop.test", "shop").reason, "");
     assert_string_equal(owner_of(state, "shop.test"), "shop");
-    /* After a day it is the one's who waits. */
+    /* After a day, the virtual host goes to the service that is waiting for it. */
     fail_host(state, 3);
     assert_int_equal(release_at(state, RESERVED_MS).events, 0);
     assert_string_equal(owner_of(state, "shop.test"), "shop");
@@ -88,7 +88,7 @@ TEST(test_an_operator_reassigns_a_vhost)
     join_host(state, 3, "b");
     join(state, 4, "proxy");
     change_host(state, 2, 1, "shop.test", "shop");
-    /* Not while its service is there, and not by anybody. */
+    /* A takeover fails while the owning service is announced, and not every node may take over. */
     struct hm_outcome outcome = take(state, 3, "other", "shop.test");
     assert_int_equal(outcome.status, HM_NAME_TAKEN);
     assert_string_equal(outcome.reason,
@@ -98,19 +98,20 @@ TEST(test_an_operator_reassigns_a_vhost)
     fail_host(state, 2);
     assert_int_equal(take(state, 4, "other", "shop.test").status, HM_DENIED);
     assert_string_equal(owner_of(state, "shop.test"), "shop");
-    /* Who is about to announce it: it is nobody else's until then. */
+    /* A takeover reserves the virtual host until the new service announces it. */
     assert_int_equal(take(state, 3, "other", "shop.test").status, HM_OK);
     join_host(state, 2, "a");
     assert_non_null(strstr(change_host(state, 2, 1, "shop.test", "shop").reason, "service other"));
     assert_string_equal(change_host(state, 3, 1, "shop.test", "other").reason, "");
     assert_string_equal(owner_of(state, "shop.test"), "other");
-    /* Who waits for it has it at once; also one that was withdrawn. */
+    /* A service that is already waiting gets the virtual host immediately, even if it was
+     * withdrawn. */
     change_host(state, 3, 2, "", "");
     assert_string_equal(owner_of(state, "shop.test"), "nobody");
     assert_int_equal(take(state, 2, "shop", "shop.test").status, HM_OK);
     assert_string_equal(owner_of(state, "shop.test"), "shop");
     assert_string_equal(change_host(state, 2, 1, "shop.test", "shop").reason, "");
-    /* Who takes it and does not announce it loses it again. */
+    /* A service that takes a virtual host over but never announces it loses it again. */
     fail_host(state, 2);
     take(state, 3, "other", "shop.test");
     release_at(state, TAKEOVER_MS + 3000);
@@ -130,8 +131,8 @@ TEST(test_a_service_is_renamed)
     assert_string_equal(change_host(state, 3, 2, "shop.test", "new").reason, "");
     assert_string_equal(owner_of(state, "shop.test"), "new");
     assert_string_equal(change_host(state, 2, 2, "shop.test", "new").reason, "");
-    /* Also when the old one has ended before the new one is there, or the host has failed between.
-     */
+    /* This also works if the old service ends before the new service appears, or if the host
+     * fails in between. */
     change_host(state, 2, 3, "", "");
     change_host(state, 3, 3, "", "");
     assert_non_null(
@@ -146,8 +147,8 @@ TEST(test_a_service_is_renamed)
     free_state(state);
 }
 
-/* Changes a host to services `web` at ports from 80 on, each with the virtual hosts of one word,
- * which are a letter each. One with a digit is at port 80 of an address of its own. */
+/* Gives a host one `web` service per word of `words`, at ports from 80 on. Each letter is a
+ * virtual host. A word with a digit uses port 80 at a separate address. */
 static struct hm_outcome serve(struct hm_state *state, uint8_t number, uint64_t seq,
                                const char *words)
 {
@@ -196,7 +197,7 @@ TEST(test_a_service_continues_without_a_site)
     assert_string_equal(change_host(state, 3, 1, "z", "other").reason, "z belongs to service web");
     serve(state, 2, 2, "x w");
     assert_string_equal(owner_of(state, "y"), "nobody");
-    assert_string_equal(owner_of(state, "z"), "other"); /* who waited for it */
+    assert_string_equal(owner_of(state, "z"), "other"); /* the service that was waiting */
     assert_string_equal(change_host(state, 3, 2, "y", "other").reason, "");
     /* One of its instances is restarted. */
     serve(state, 2, 3, "x");
@@ -205,7 +206,7 @@ TEST(test_a_service_continues_without_a_site)
     serve(state, 2, 5, "2v");
     assert_non_null(strstr(change_host(state, 3, 4, "u", "other").reason, "which is offline"));
     serve(state, 2, 6, "x");
-    /* The host has failed, and comes back with less: the site is gone, and kept for its service. */
+    /* The host fails and returns without the site, which is then reserved for its service. */
     fail_host(state, 2);
     assert_string_equal(owner_of(state, "x"), "web");
     join(state, 2, "a");
@@ -233,13 +234,13 @@ TEST(test_what_is_allowed_is_granted)
     struct hm_state *state = founded();
     join(state, 2, "a");
     join(state, 3, "b");
-    change_host(state, 2, 1, "old.example", "old"); /* nobody limits anything yet */
+    change_host(state, 2, 1, "old.example", "old"); /* no restrictions yet */
     allow(state, 1, "corp corp.internal", "corp.internal");
     allow(state, 2, "lab corp.internal", "corp.internal");
     allow(state, 3, "lab lab.internal", "lab.internal");
     struct hm_outcome refused = change_host(state, 3, 1, "shop.example", "shop");
-    assert_int_equal(refused.status, HM_OK); /* the config is taken, the claim is not */
-    assert_int_equal(refused.events, 2);     /* its config and its place */
+    assert_int_equal(refused.status, HM_OK); /* the config is accepted, but not the claim */
+    assert_int_equal(refused.events, 2);     /* its config and its address record */
     assert_string_equal(refused.reason,
                         "shop.example is outside vhosts_allow (corp.internal, lab.internal)");
     assert_string_equal(owner_of(state, "shop.example"), "nobody");
@@ -256,7 +257,8 @@ TEST(test_what_is_allowed_is_granted)
         change_host(state, 3, seq++, rows[i].key, "web");
         assert_string_equal(owner_of(state, rows[i].key), rows[i].owner);
     }
-    /* What was granted before stays until its host lets it go; then it is free for nobody. */
+    /* An earlier grant remains until its host releases it. After that, no service can claim the
+     * name. */
     assert_string_equal(owner_of(state, "old.example"), "old");
     change_host(state, 3, seq++, "old.example", "new");
     assert_string_equal(change_host(state, 2, 2, "old.example", "old").reason, "");
@@ -282,7 +284,7 @@ static struct hm_claim claim_of(const char *key, const char *owner)
     return (struct hm_claim){.key = hm_bytes_of_text(key), .owner = hm_name_of(owner)};
 }
 
-/* What machines trust is nobody's unless somebody wrote just that name down. */
+/* Names that machines trust implicitly are granted only if exactly that name is allowed. */
 TEST(test_some_names_are_more_than_a_site)
 {
     static const char *const names[] = {"wpad.corp.internal", "isatap.lab.corp.internal",
@@ -292,7 +294,8 @@ TEST(test_some_names_are_more_than_a_site)
     join(state, 2, "a");
     assert_non_null(
         strstr(change_host(state, 2, 1, "wpad.test", "x").reason, "is a reserved name"));
-    allow(state, 1, "corp.internal corp.internal", "corp.internal"); /* as a zone does by itself */
+    /* As a zone does automatically. */
+    allow(state, 1, "corp.internal corp.internal", "corp.internal");
     for (uint64_t i = 0; i < sizeof names / sizeof *names; i++) {
         outcome = change_host(state, 2, 2 + i, names[i], "x");
         assert_non_null(strstr(outcome.reason, "is a reserved name"));
@@ -338,7 +341,7 @@ TEST(test_what_was_granted_stays_when_its_replacement_is_refused)
         "theirs.corp.internal belongs to service theirs; earlier virtual hosts are kept");
     assert_string_equal(owner_of(state, "old.corp.internal"), "web");
 
-    /* What else is asked for is granted; another service of the host may have what was kept. */
+    /* The other claims are granted, and another service on the host may take a retained name. */
     const struct hm_claim more[] = {claim_of("new.example", "web"),
                                     claim_of("more.corp.internal", "web"),
                                     claim_of("old.corp.internal", "other")};
@@ -348,7 +351,7 @@ TEST(test_what_was_granted_stays_when_its_replacement_is_refused)
     ask_for(state, 2, 5, more, 3);
     assert_string_equal(owner_of(state, "old.corp.internal"), "other");
 
-    /* A wish that is granted lets go of the others; so does a service that is gone. */
+    /* Retained names are released when a new claim is granted, or when the service is removed. */
     change_host(state, 2, 6, "last.corp.internal", "web");
     assert_string_equal(owner_of(state, "more.corp.internal"), "nobody");
     assert_string_equal(owner_of(state, "old.corp.internal"), "nobody");
@@ -357,7 +360,8 @@ TEST(test_what_was_granted_stays_when_its_replacement_is_refused)
     free_state(state);
 }
 
-/* Asserts what is said of a service, and the virtual host that it keeps; NULL: nothing, none. */
+/* Checks the refusal reason for a service, and the virtual host that it retains. NULL means
+ * none. */
 static void expect_refusal(const struct hm_outcome *outcome, const char *service,
                            const char *reason, const char *kept)
 {
@@ -434,7 +438,7 @@ TEST(test_a_host_learns_the_number_of_its_refusals)
     free_state(state);
 }
 
-/* Somebody announces and withdraws names without end: what was there before keeps its place. */
+/* A client announces and withdraws names endlessly. Earlier reservations must not be evicted. */
 TEST(test_reservations_are_bounded)
 {
     struct hm_state *state = founded();
@@ -460,7 +464,7 @@ TEST(test_reservations_are_bounded)
     free_state(state);
 }
 
-/* A deploy puts the first service behind the others: no site is lost by that. */
+/* A deploy moves the first service to the end of the list. No site may be lost as a result. */
 TEST(test_a_host_with_too_many_keeps_what_it_has)
 {
     struct hm_state *state = founded();
@@ -490,10 +494,11 @@ TEST(test_a_node_that_waits_is_granted_what_is_allowed_later)
     change_host(state, 2, 1, "shop.elsewhere", "x");
     struct hm_outcome widened = allow(state, 2, "y", "example");
     assert_int_equal(widened.events, 2);
-    assert_int_equal(widened.index + 1, hm_state_view(state)->index); /* its own change's */
-    assert_string_equal(owner_of(state, "shop.example"), "first");    /* in order of hosts */
+    /* The index of the change itself. */
+    assert_int_equal(widened.index + 1, hm_state_view(state)->index);
+    assert_string_equal(owner_of(state, "shop.example"), "first"); /* in order of hosts */
     assert_string_equal(owner_of(state, "shop.elsewhere"), "nobody");
-    /* Less is allowed: nothing is taken away. Nothing is limited any more: all is granted. */
+    /* Allowing less revokes no grant. Removing all restrictions grants every claim. */
     assert_int_equal(allow(state, 3, "y", NULL).events, 1);
     assert_string_equal(owner_of(state, "shop.example"), "first");
     assert_int_equal(allow(state, 4, "z", NULL).events, 2);
@@ -504,7 +509,7 @@ TEST(test_a_node_that_waits_is_granted_what_is_allowed_later)
 #define HOSTS 8u
 #define KEYS  6u
 
-/* Who asks for a key, as each host's list says. */
+/* Checks the claims on `key` against each host's own list. */
 static void check_claims(const struct hm_claims *claims, struct hm_bytes key,
                          const struct hm_name owners[2])
 {
@@ -552,7 +557,7 @@ TEST(test_the_table_lists_what_hosts_request)
     hm_claims_fini(&claims);
 }
 
-/* ---- rules of closed sites ---- */
+/* ---- rules of internal-only sites ---- */
 
 /* The host announces service wiki with this tag, for `count` sites from s`first`.test on. */
 static struct hm_outcome announce_wiki(struct hm_state *state, uint8_t number, const char *tag,
@@ -658,7 +663,7 @@ TEST(test_no_rule_is_pushed_out)
     free_state(state);
 }
 
-/* The host announces a service for each site; the last one is closed. */
+/* The host announces one service per site. The last site is internal-only. */
 static void announce_sites(struct hm_state *state, uint8_t number, const char *const *names,
                            uint32_t count)
 {

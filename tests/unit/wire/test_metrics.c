@@ -1,4 +1,4 @@
-/* Metrics: from the counters to Prometheus' text. */
+/* Tests the conversion of metrics from counters to the Prometheus text format. */
 #include "core/wire/metrics_text.h"
 #include "tests/unit/test.h"
 
@@ -8,7 +8,7 @@
 static const struct hm_metric queries = {"hm_queries_total", "Questions", HM_METRIC_COUNTER, 0};
 static const struct hm_metric syncs = {"hm_sync_seconds", "Syncs", HM_METRIC_HISTOGRAM, 6};
 
-/* What a watcher reads, after a way over the wire. */
+/* Returns the text that a scraper reads, after an encoding round trip. */
 static char *text_of(const struct hm_metrics *metrics)
 {
     struct hm_buf bytes = {0};
@@ -35,7 +35,8 @@ static void assert_text(struct hm_metrics *metrics, const char *expected)
     hm_metrics_fini(metrics);
 }
 
-/* Values of a metric stand together, whenever they were told. */
+/* The samples of a metric are grouped together, regardless of the order in which they were
+ * added. */
 TEST(test_values)
 {
     static const struct hm_metric age = {"hm_age_seconds", "Age\\\nof it", HM_METRIC_GAUGE, 3};
@@ -55,7 +56,7 @@ TEST(test_values)
                           "hm_age_seconds{of=\"2\"} 2\n");
 }
 
-/* Buckets are told as they were counted, and read as Prometheus adds them up. */
+/* Buckets are reported as individual counts, and printed cumulatively for Prometheus. */
 TEST(test_histogram)
 {
     struct hm_metrics metrics = {0};
@@ -76,7 +77,7 @@ TEST(test_histogram)
                           "hm_sync_seconds_count{disk=\"a\"} 5\n");
 }
 
-/* A name that Prometheus refuses would cost all other metrics. */
+/* One invalid name would make Prometheus reject all other metrics. */
 TEST(test_wrong_names)
 {
     static const struct hm_metric odd = {"7 of-mine", "Odd", HM_METRIC_GAUGE, 0};
@@ -85,7 +86,8 @@ TEST(test_wrong_names)
     assert_text(&metrics, "# HELP __of_mine Odd\n# TYPE __of_mine gauge\n__of_mine{a_b=\"c\"} 1\n");
 }
 
-/* What a careless module tells ends somewhere, and what has no labels is told all the same. */
+/* The number of samples from a careless module is bounded, but unlabeled metrics are always
+ * reported. */
 TEST(test_too_many)
 {
     struct hm_metrics metrics = {0};
@@ -101,7 +103,7 @@ TEST(test_too_many)
     assert_int_equal(metrics.left_out, left_out);
     struct hm_message reply = hm_metrics_reply(&metrics);
     hm_message_encode(&bytes, &reply);
-    assert_true(bytes.size < 1u << 20); /* what a module can be answered */
+    assert_true(bytes.size < 1u << 20); /* the maximum size of a reply to a module */
     hm_buf_fini(&bytes);
     hm_metrics_fini(&metrics);
 }

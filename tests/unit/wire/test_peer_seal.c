@@ -1,4 +1,5 @@
-/* Datagrams between nodes: each opens once, only at its receiver, and only in its sender's name. */
+/* Tests datagrams between nodes. A datagram is accepted only once, only by its intended
+ * receiver, and only under its sender's identity. */
 #include "core/base/random.h"
 #include "tests/unit/test.h"
 #include "tests/unit/wire/peer_world.h"

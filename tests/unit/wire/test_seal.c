@@ -1,4 +1,5 @@
-/* Sealed frames: each opens once, with the right key, and only if it was not modified. */
+/* Tests sealed (encrypted and authenticated) frames. A frame is accepted only once, only with
+ * the right key, and only if it is unmodified. */
 #include "core/base/memory.h"
 #include "core/wire/seal.h"
 #include "tests/unit/test.h"
@@ -34,7 +35,7 @@ TEST(test_key_text)
     assert_int_not_equal(hm_key_id(&key), hm_key_id(&other));
 }
 
-/* A key file of a cluster that changes its key: the first seals, both open. */
+/* During key rotation, the key file has two keys. The first encrypts, and both decrypt. */
 TEST(test_two_keys)
 {
     struct hm_key old = key_of(0xa5);
@@ -157,7 +158,8 @@ TEST(test_stream_frames_are_in_order_and_of_this_stream)
     assert_int_equal(hm_stream_open(&in, first, &plain), HM_UNSEALED);
     assert_int_equal(hm_stream_open(&in, second, &plain), HM_OK);
     assert_true(hm_bytes_equal(hm_buf_view(&plain), hm_bytes_of_text("onetwo")));
-    /* A recording of it, against an acceptor that drew other random bytes, or sent back. */
+    /* A recorded frame is rejected by an acceptor with a different nonce, and when it is
+     * reflected to its sender. */
     preambles(&key, 3, connector, acceptor);
     hm_stream_seal_init(&in, &key, connector, acceptor, HM_STREAM_FROM_CONNECTOR);
     assert_int_equal(hm_stream_open(&in, first, &plain), HM_UNSEALED);
@@ -181,8 +183,8 @@ static enum hm_status open_first(struct hm_stream_seal *out, struct hm_stream_se
     return status;
 }
 
-/* Who connects learns who is at the other end, and nobody between them can have two that know the
- * bound form speak the other one. */
+/* The connector learns the acceptor's identity. A man in the middle cannot downgrade two peers
+ * that support the bound form. */
 TEST(test_greeting)
 {
     struct hm_key key = key_of(1);
@@ -196,7 +198,7 @@ TEST(test_greeting)
     hm_preamble_make(&key, 6, random, connector);
     hm_greeting_make(&key, 6, random, &bert, connector, greeting, &in);
     assert_int_equal(hm_greeting_read(&other, connector, greeting, &peer, &out), HM_UNSEALED);
-    /* The first bit says that a signature follows, which covers it. */
+    /* Skips the first bit, which announces a signature and is covered by that signature. */
     for (size_t bit = 1; bit < sizeof greeting * 8; bit++) {
         greeting[bit / 8] ^= (uint8_t)(1u << (bit % 8));
         assert_int_equal(hm_greeting_read(&key, connector, greeting, &peer, &out), HM_UNSEALED);
@@ -206,7 +208,7 @@ TEST(test_greeting)
     assert_int_equal(hm_greeting_read(&key, connector, greeting, &peer, &out), HM_OK);
     assert_true(hm_id_equal(&peer, &bert));
     assert_int_equal(open_first(&out, &in), HM_OK);
-    /* The answer made to look like that of another cluster. */
+    /* The reply is modified to look like a reply from another cluster. */
     greeting[0] = 1;
     hm_stream_seal_init(&out, &key, connector, greeting, HM_STREAM_FROM_CONNECTOR);
     hm_greeting_make(&key, 6, random, &bert, connector, greeting, &in);

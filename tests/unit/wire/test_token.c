@@ -1,4 +1,5 @@
-/* Join tokens: their text, and the two datagrams that give a machine the cluster key. */
+/* Tests join tokens: their text format, and the two datagrams that give a machine the cluster
+ * key. */
 #include "core/base/random.h"
 #include "core/wire/enroll_frames.h"
 #include "tests/unit/test.h"
@@ -55,7 +56,7 @@ TEST(test_a_token_is_58_characters)
     assert_int_equal(strspn(text + 4, digits), 54);
     snprintf(longer, sizeof longer, "  %s@10.0.0.1,db8.test:99\n", text);
     for (char *c = longer; *c != '@'; c++) {
-        *c = (char)(*c >= 'A' && *c <= 'Z' ? *c + 32 : *c); /* lower case is as good */
+        *c = (char)(*c >= 'A' && *c <= 'Z' ? *c + 32 : *c); /* lower case is accepted */
     }
     assert_int_equal(hm_token_parse(hm_bytes_of_text(longer), &again, &addresses, &error), HM_OK);
     assert_memory_equal(&again, &token, sizeof token);
@@ -64,7 +65,7 @@ TEST(test_a_token_is_58_characters)
     assert_int_equal(error.size, 0);
 }
 
-/* Every wrong character and every two that changed places: the checksum is not left to chance. */
+/* The checksum detects every wrong character and every transposition of two characters. */
 TEST(test_a_typing_error_is_found)
 {
     struct hm_key key = key_of(3);
@@ -159,7 +160,7 @@ static void answer(struct exchange *exchange, bool with_key, const char *message
     assert_true(exchange->answer.size <= sizeof exchange->frame);
 }
 
-/* What the asker reads in the answer; "" when it does not open. */
+/* Returns the content of the reply as the requester sees it, or "" if decryption fails. */
 static const char *open_answer(const struct exchange *exchange, const struct hm_token *token,
                                const uint8_t *secret, bool wants_key)
 {
@@ -200,7 +201,7 @@ TEST(test_a_token_gives_the_key)
     hm_buf_fini(&exchange.answer);
 }
 
-/* Somebody has recorded everything, and found the token afterwards. */
+/* An attacker has recorded the exchange, and obtains the token afterward. */
 TEST(test_a_recording_and_the_token_open_nothing)
 {
     struct exchange exchange;
@@ -208,7 +209,7 @@ TEST(test_a_recording_and_the_token_open_nothing)
     ask(&exchange, "x");
     answer(&exchange, true, "welcome");
     assert_string_equal(open_answer(&exchange, &exchange.token, guess, true), "");
-    /* The answer to one question is none to the next. */
+    /* The reply to one request is not valid for the next request. */
     struct exchange next = exchange;
     hm_enroll_build_request(&next.token, guess, hm_bytes_of_text("x"), next.frame);
     assert_string_equal(open_answer(&next, &next.token, guess, true), "");
@@ -216,8 +217,8 @@ TEST(test_a_recording_and_the_token_open_nothing)
     hm_buf_fini(&exchange.answer);
 }
 
-/* A member of another cluster, or whoever pretends to be one: it cannot answer what the asker takes
- * for an answer, not even no. */
+/* A member of a different cluster, or an impostor, cannot produce any reply that the requester
+ * accepts, not even a rejection. */
 TEST(test_others_cannot_answer)
 {
     struct exchange exchange;
@@ -251,8 +252,8 @@ static void hash(const uint8_t *key, size_t key_size, const char *context,
     crypto_generichash_final(&state, out, 32);
 }
 
-/* An answer as enroll_frames.h describes it, by somebody who has had a token of the cluster: he
- * knows the hash in it, and gives `reported` for the cluster key. */
+/* Forges a reply in the format of enroll_frames.h. The attacker once had a token for the cluster
+ * and knows its hash, and presents `reported` as the cluster key. */
 static void forge_answer(struct exchange *exchange, const struct hm_key *reported)
 {
     uint8_t head[34] = {HM_ENROLL_ANSWER, 1};
@@ -285,7 +286,7 @@ TEST(test_a_token_holder_cannot_substitute_the_key)
     const struct hm_key evil = key_of(66);
     ask(&exchange, "x");
     answer(&exchange, true, "welcome");
-    forge_answer(&exchange, &exchange.key); /* who has the key is a member */
+    forge_answer(&exchange, &exchange.key); /* anyone with the real key is a member */
     assert_string_equal(open_answer(&exchange, &exchange.token, exchange.secret, true), "yes");
     forge_answer(&exchange, &evil);
     assert_string_equal(open_answer(&exchange, &exchange.token, exchange.secret, true), "");
@@ -335,7 +336,7 @@ TEST(test_modified_datagrams_are_rejected)
     struct hm_bytes body;
     ask(&exchange, "who I am");
     answer(&exchange, true, "welcome");
-    size_t used = 116 + strlen("who I am"); /* what follows is there for its length */
+    size_t used = 116 + strlen("who I am"); /* the rest is padding */
     for (size_t i = 0; i < used; i++) {
         exchange.frame[i] ^= 1;
         assert_int_not_equal(
@@ -351,8 +352,8 @@ TEST(test_modified_datagrams_are_rejected)
     hm_buf_fini(&exchange.answer);
 }
 
-/* One who has an old token of the cluster makes a question that is looked into, but signs for no
- * other token. */
+/* The holder of an old token can make a request that is processed, but cannot sign for any other
+ * token. */
 TEST(test_a_token_signs_for_itself_alone)
 {
     struct exchange exchange;

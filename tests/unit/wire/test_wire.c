@@ -1,5 +1,5 @@
-/* The message table: random messages survive encoding and decoding, and hostile bytes are
- * refused. */
+/* Tests the message table: random messages survive an encoding round trip, and hostile bytes are
+ * rejected. */
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/wire/check_tag.h"
@@ -49,7 +49,7 @@ TEST(test_long_tags_take_several_labels)
     for (size_t size = 1; size <= HM_TAG_BYTES_MAX; size++) {
         uint32_t count = 0;
         uint32_t at = 0;
-        for (size_t i = 0; i < size; i++) { /* ends within a character, too */
+        for (size_t i = 0; i < size; i++) { /* may end in the middle of a character */
             text[i] = i + 1 < size && i % 2 == 0 ? (char)0xc3 : i % 2 ? (char)0xa4 : 'x';
         }
         text[size] = '\0';
@@ -58,7 +58,7 @@ TEST(test_long_tags_take_several_labels)
                     hm_tags_add(tags, &count, "last"));
         for (uint32_t i = 0; i < count; i++) {
             assert_true(hm_utf8_is_plain(hm_name_bytes(&tags[i].name)));
-            /* What follows the first part is no tag by itself. */
+            /* A continuation part is not a valid tag on its own. */
             assert_int_equal(hm_tag_is_valid(hm_name_bytes(&tags[i].name)),
                              i < 2 || i + 1 == count);
         }
@@ -71,7 +71,7 @@ TEST(test_long_tags_take_several_labels)
         assert_false(hm_tags_next(tags, count, &at, read));
     }
     uint32_t count = HM_TAGS_MAX - 1;
-    assert_false(hm_tags_add(tags, &count, text)); /* it takes more than the one that is left */
+    assert_false(hm_tags_add(tags, &count, text)); /* needs more than the one free slot */
     assert_int_equal(count, HM_TAGS_MAX - 1);
     assert_false(hm_tag_is_valid(hm_bytes_of_text("…end")));
 }
@@ -102,7 +102,7 @@ TEST(test_checks_are_tags)
     }
 }
 
-/* Whatever others put into names and texts, people and scripts are shown one line of text. */
+/* Whatever peers put into names and texts, the output is a single line of plain text. */
 TEST(test_messages_are_made_plain)
 {
     struct hm_random random;
@@ -133,7 +133,8 @@ TEST(test_messages_are_made_plain)
     hm_arena_fini(&arena);
 }
 
-/* Whatever still decodes after a mutation has one encoding only: its own bytes. */
+/* The encoding is canonical: a mutated message that still decodes must re-encode to the same
+ * bytes. */
 TEST(test_mutations_are_refused_or_canonical)
 {
     struct hm_random random;
@@ -173,12 +174,12 @@ TEST(test_a_list_longer_than_its_bytes_takes_no_memory)
     struct hm_message message;
     assert_int_equal(hm_message_decode_first((struct hm_bytes){lie, sizeof lie}, &arena, &message),
                      HM_BAD_BYTES);
-    /* What it was given fits the smallest chunk: nothing near 65,536 items. */
+    /* The allocation fits in the smallest chunk, far less than 65,536 items would need. */
     assert_true(arena.used <= 64);
     hm_arena_fini(&arena);
 }
 
-/* Texts of clients reach the encoder in many places, and some grow on their way. */
+/* Client strings reach the encoder on many paths, and some grow along the way. */
 TEST(test_a_text_that_is_too_long_ends_no_process)
 {
     static uint8_t key[HM_WIRE_TEXT_BYTES_MAX + 1];
@@ -220,7 +221,7 @@ TEST(test_decode_only_wants_one_message_of_the_kind)
     hm_arena_fini(&arena);
 }
 
-/* Whatever the length of the bytes, and of its own length. */
+/* Tests all sizes of the trailing bytes, and all widths of their length prefix. */
 TEST(test_a_message_is_completed_with_its_last_bytes)
 {
     static uint8_t bytes[70000];

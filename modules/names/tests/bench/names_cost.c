@@ -1,6 +1,6 @@
-/* names_cost NAMES IN_FLIGHT: measures the cost of registering a name on the leader, with one node
- * in memory, without I/O, and IN_FLIGHT open requests over its control socket; and the memory for a
- * name. */
+/* Usage: names_cost NAMES IN_FLIGHT. Measures the cost of registering a name on the leader, and
+ * the memory per name. Runs one node in memory, without I/O, with IN_FLIGHT concurrent requests
+ * on its control socket. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define TURNS_AFTER 2000u /* for a snapshot that is on its way */
+#define TURNS_AFTER 2000u /* extra iterations to finish a pending snapshot */
 
 struct bench {
     struct hm_node *node;

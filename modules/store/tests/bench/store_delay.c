@@ -1,6 +1,6 @@
-/* store_delay: 15 replicas of a dataset in one process, with simulated time. Each link takes 100 ms
- * and loses 1 % of the messages, which TCP repeats. Prints as JSON for how many milliseconds a
- * replica lacks a change that another one has. */
+/* Measures the replication delay among 15 replicas of a dataset, in one process and in virtual
+ * time. Each link has a latency of 100 ms and loses 1 % of the messages, which TCP retransmits.
+ * Prints as JSON how many milliseconds a change takes to reach the other replicas. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/random.h"
@@ -10,8 +10,8 @@
 
 #define REPLICAS  15u
 #define LINK_MS   100u
-#define REPEAT_MS 400u /* TCP's timer: the way there and back, and 200 ms */
-#define WRITE_MS  20u  /* between two writes, each at any replica */
+#define REPEAT_MS 400u /* TCP retransmission timeout: round trip plus 200 ms */
+#define WRITE_MS  20u  /* interval between writes, each at a random replica */
 #define WRITING   60000u
 #define END       70000u
 #define START_MS  UINT64_C(1800000000000)
@@ -22,7 +22,7 @@ struct letter {
     struct hm_buf body;
 };
 
-/* Letters from one replica to another, which arrive in their order. */
+/* Messages from one replica to another, which arrive in order. */
 struct link {
     struct letter *letters;
     size_t count, first;
@@ -38,12 +38,12 @@ static struct node {
     struct link from[REPLICAS];
     struct written writes[WRITING / WRITE_MS];
     size_t write_count;
-    size_t seen[REPLICAS]; /* of the writes of each other one */
+    size_t seen[REPLICAS]; /* number of writes seen from each other replica */
 } nodes[REPLICAS];
 
 static struct hm_random dice;
 static uint64_t now;
-static uint32_t delays[END]; /* how many there are of each length */
+static uint32_t delays[END]; /* histogram of the delays */
 
 static void send_to(struct node *from, size_t to, struct hm_buf *body)
 {
