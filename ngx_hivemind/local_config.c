@@ -5,22 +5,8 @@
 #include <hivemind/sites.h>
 #include <jansson.h>
 
-#define WRITE_MS        10000u /* timeout of a write, and the interval between attempts */
 #define DIFFERENCES_MAX 32u
 #define ITEMS_MAX       1024u /* maximum number of items in one comparison */
-
-void hm_local_config_publish(struct hm_module_ctx *ctx, struct hm_bytes items, hm_ms *retry_at)
-{
-    struct hm_name key = hm_name_lower(hm_module_name(ctx));
-    const struct hm_module_record *record =
-        hm_role_record(ctx, HM_LOCAL_CONFIG_SCOPE, hm_name_bytes(&key));
-    bool is_current = record ? hm_bytes_equal(record->value, items) : items.size == 0;
-    if (!is_current && hm_module_now(ctx) >= *retry_at) {
-        *retry_at = hm_module_now(ctx) + WRITE_MS;
-        (void)hm_role_write(ctx, HM_LOCAL_CONFIG_SCOPE, hm_name_bytes(&key),
-                            record ? record->index : 0, items, WRITE_MS);
-    }
-}
 
 /* An item that at least one node of the compared group has. */
 struct expected_item {

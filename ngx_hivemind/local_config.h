@@ -52,11 +52,6 @@ static inline bool hm_local_config_next(struct hm_bytes *rest, struct hm_local_i
     return is_valid;
 }
 
-/* Writes this node's record if it differs from `items`, or deletes the record if `items` is empty.
- * Call periodically once the node has all records. `*retry_at`, initially 0, limits the rate of
- * writes. */
-void hm_local_config_publish(struct hm_module_ctx *ctx, struct hm_bytes items, hm_ms *retry_at);
-
 /* Appends the response to HM_NGINX_REQUEST_DIFFERENCES. Compares the live nodes that serve virtual
  * hosts with each other, and likewise the remaining nginx nodes. */
 void hm_local_config_compare(const struct hm_module_ctx *ctx, struct hm_buf *json);

@@ -28,6 +28,7 @@ struct ngx_hivemind_conf {
     ngx_array_t join; /* array of char *, NUL-terminated */
     struct hm_addr listen;
     struct hm_addr advertise;
+    ngx_str_t public_address; /* a valid IP address, or empty */
     ngx_str_t state;
     ngx_str_t table_path;
     ngx_str_t certificates_path;

@@ -204,6 +204,21 @@ static char *set_advertise(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_s
     return NGX_CONF_OK;
 }
 
+static char *set_public_address(ngx_conf_t *cf, struct ngx_hivemind_conf *conf,
+                                ngx_str_t *arguments)
+{
+    struct hm_addr addr;
+    if (!hm_nginx_parse_public_address((struct hm_bytes){arguments[0].data, arguments[0].len},
+                                       &addr)) {
+        return refuse_argument(
+            cf,
+            "\"public_address\" expects the IP address at which clients reach this nginx instance",
+            &arguments[0]);
+    }
+    conf->public_address = arguments[0];
+    return NGX_CONF_OK;
+}
+
 /* Creates the state directory with its parents. */
 static char *make_state(ngx_conf_t *cf, ngx_str_t *dir)
 {
@@ -260,6 +275,7 @@ static const struct directive directives[] = {
     {"join", HM_NODE_JOIN_MAX, false, set_join},
     {"listen", 1, true, set_listen},
     {"advertise", 1, true, set_advertise},
+    {"public_address", 1, true, set_public_address},
     {"state", 1, true, set_state},
     {"name", 1, true, set_name},
     {"socket", 1, true, set_socket},
@@ -301,7 +317,7 @@ static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)
         NGX_LOG_EMERG, cf, 0,
         nearest ? "unknown directive \"%*s\" in \"hivemind\", did you mean \"%s\"?"
                 : "unknown directive \"%*s\" in \"hivemind\", expected key_file, token_file, "
-                  "join, listen, advertise, state, name, sites or socket",
+                  "join, listen, advertise, public_address, state, name, sites or socket",
         shown.size, shown.data, nearest);
     return NGX_CONF_ERROR;
 }

@@ -37,6 +37,16 @@
 /* Polling interval for a running certificate order. */
 #define ORDER_MS 100u
 
+/* The timeout for writing one of the node's own records, and the interval between attempts. */
+#define WRITE_MS 10000u
+
+/* A record that describes this node. Its key is the node's lower-case name. */
+struct own_record {
+    const char *scope;
+    struct hm_bytes value; /* empty: the record must not exist */
+    hm_ms write_at;        /* the earliest time for the next write */
+};
+
 struct hm_feeder {
     uv_loop_t *loop;
     struct hm_feeder_sink sink;
@@ -50,8 +60,8 @@ struct hm_feeder {
     struct hm_endpoint_counts *counts; /* endpoint statistics; may be NULL */
     struct hm_https https;
     /* The local configuration items that this node publishes (local_config.h). */
-    struct hm_bytes local_items;
-    hm_ms publish_at;               /* the earliest time for the next write of `local_items` */
+    struct own_record local_items;
+    struct own_record public_address;
     struct hm_route_builder follow; /* changes of the catalog that are not in the table yet */
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
     uint64_t networks; /* checksum of the networks in `links` */
@@ -248,6 +258,19 @@ static void publish_router_inputs(struct hm_module_ctx *ctx)
     counts->wants_location = counts->wants_delays = false;
 }
 
+/* Writes or deletes the record if the cluster has a different value. */
+static void publish_record(struct hm_module_ctx *ctx, struct own_record *own, hm_ms now)
+{
+    struct hm_name key = hm_name_lower(hm_module_name(ctx));
+    const struct hm_module_record *record = hm_role_record(ctx, own->scope, hm_name_bytes(&key));
+    bool is_current = record ? hm_bytes_equal(record->value, own->value) : own->value.size == 0;
+    if (!is_current && now >= own->write_at) {
+        own->write_at = now + WRITE_MS;
+        (void)hm_role_write(ctx, own->scope, hm_name_bytes(&key), record ? record->index : 0,
+                            own->value, WRITE_MS);
+    }
+}
+
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     if (only->counts) {
@@ -255,7 +278,8 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     }
     look_at_networks(only, hm_module_address(ctx));
     if (only->ready && !only->left) {
-        hm_local_config_publish(ctx, only->local_items, &only->publish_at);
+        publish_record(ctx, &only->local_items, now);
+        publish_record(ctx, &only->public_address, now);
     }
     hm_https_tick(&only->https);
     if (only->https.writer->changes.size) {
@@ -384,7 +408,8 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->sink = *sink;
     feeder->modules[0] = &role;
     feeder->counts = config->counts;
-    feeder->local_items = config->local_items;
+    feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};
+    feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
     feeder->follow.lost = write_lost_rule;
     feeder->https.writer = sink->certificates;
     feeder->https.are_shown = config->certificates;

@@ -3,7 +3,7 @@
 #include "core/base/words.h"
 #include "core/conf/value.h"
 
-static bool is_inside(const struct hm_addr *addr)
+bool hm_networks_is_private(const struct hm_addr *addr)
 {
     static const struct {
         struct hm_addr addr;
@@ -22,7 +22,7 @@ static enum hm_listed find_in_item(struct hm_bytes item, const struct hm_addr *a
     struct hm_addr network;
     int64_t bits;
     if (hm_text_is(item, "private")) {
-        return addr && is_inside(addr) ? HM_LISTED_WITHIN : HM_LISTED_NOT;
+        return addr && hm_networks_is_private(addr) ? HM_LISTED_WITHIN : HM_LISTED_NOT;
     }
     (void)hm_text_copy(item, text, sizeof text);
     if (hm_addr_parse(text, 0, &network) && network.port == 0) {

@@ -16,5 +16,7 @@ enum hm_listed {
     HM_LISTED_ITSELF
 };
 
+/* Returns true if the keyword `private` matches the address. */
+bool hm_networks_is_private(const struct hm_addr *addr);
 /* Matches `addr` against the list. If `addr` is NULL, only validates the list. */
 enum hm_listed hm_networks_find(struct hm_bytes list, const struct hm_addr *addr);

@@ -1,5 +1,5 @@
 /* The control side of the nginx role. The records are described in
- * ngx_hivemind/https/certificate_records.h and ngx_hivemind/local_config.h. */
+ * ngx_hivemind/https/certificate_records.h, ngx_hivemind/local_config.h and hivemind/sites.h. */
 #include "core/base/words.h"
 #include "ngx_hivemind/local_config.h"
 #include <hivemind/records.h>
@@ -26,6 +26,15 @@ static bool is_own_record(const struct hm_module_member *writer,
            change->value.size <= HM_LOCAL_CONFIG_BYTES_MAX;
 }
 
+static bool is_own_address(const struct hm_module_member *writer,
+                           const struct hm_module_change *change,
+                           const struct hm_module_record *old)
+{
+    struct hm_addr addr;
+    return is_own_record(writer, change, old) &&
+           (!change->present || hm_nginx_parse_public_address(change->value, &addr));
+}
+
 static void describe_local_config(struct hm_bytes, struct hm_bytes value, struct hm_buf *out)
 {
     struct hm_local_item item;
@@ -40,6 +49,9 @@ static const struct hm_scope_rules scopes[] = {
      .is_bulk = true,
      .is_owned = is_own_record,
      .describe = describe_local_config},
+    {.name = HM_NGINX_SCOPE_PUBLIC,
+     .records_max = HM_UNDECLARED_RECORDS_MAX,
+     .is_owned = is_own_address},
     {.name = CERTIFICATE_SCOPE},
     {.name = "nginx" HM_CHALLENGES_SCOPE_SUFFIX, .records_max = 2048},
     {.name = HM_SCOPE_CLOSED},
@@ -72,17 +84,12 @@ static void advise_rotation(struct hm_module_ctx *ctx, bool, struct hm_revocatio
     }
 }
 
-/* Deletes the oldest record of a former node if there are too many such records. */
-static void prune_local_config(struct hm_module_ctx *ctx, hm_ms now, uint64_t)
+/* Deletes the scope's oldest record of a former node if there are too many such records. */
+static void prune_scope(struct hm_module_ctx *ctx, const char *scope)
 {
-    struct control_state *state = hm_module_state(ctx);
     const struct hm_module_record *record, *oldest = NULL;
     size_t count = 0;
-    if (now < state->prune_at) {
-        return;
-    }
-    state->prune_at = now + PRUNE_MS;
-    for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_LOCAL_CONFIG_SCOPE, &cursor));) {
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, scope, &cursor));) {
         if (!hm_consumer_is_live(hm_role_record(ctx, HM_SCOPE_CONSUMERS, record->key),
                                  HM_NGINX_ROLE)) {
             oldest = oldest && oldest->index < record->index ? oldest : record;
@@ -90,8 +97,17 @@ static void prune_local_config(struct hm_module_ctx *ctx, hm_ms now, uint64_t)
         }
     }
     if (count > FORMER_NODES_MAX) {
-        (void)hm_role_write(ctx, HM_LOCAL_CONFIG_SCOPE, oldest->key, oldest->index,
-                            (struct hm_bytes){0}, PRUNE_MS);
+        (void)hm_role_write(ctx, scope, oldest->key, oldest->index, (struct hm_bytes){0}, PRUNE_MS);
+    }
+}
+
+static void prune_node_records(struct hm_module_ctx *ctx, hm_ms now, uint64_t)
+{
+    struct control_state *state = hm_module_state(ctx);
+    if (now >= state->prune_at) {
+        state->prune_at = now + PRUNE_MS;
+        prune_scope(ctx, HM_LOCAL_CONFIG_SCOPE);
+        prune_scope(ctx, HM_NGINX_SCOPE_PUBLIC);
     }
 }
 
@@ -123,7 +139,7 @@ const struct hm_control_hooks hm_nginx_control_hooks = {
     .role = "nginx",
     .scopes = scopes,
     .state_size = sizeof(struct control_state),
-    .lead_tick = prune_local_config,
+    .lead_tick = prune_node_records,
     .revoked = advise_rotation,
     .query = list_local_config,
     .problems = &problems,

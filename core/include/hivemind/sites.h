@@ -19,6 +19,19 @@ extern "C" {
 /* The pseudo-role of an nginx instance that serves none of the cluster's virtual hosts. */
 #define HM_NGINX_NO_SITES "no-sites"
 
+/* The public addresses of nginx nodes. The key is the node's lower-case name, and the value is an
+ * IP address as text. Only that node writes the record, which may outlast the node. */
+#define HM_NGINX_SCOPE_PUBLIC "nginx.public_addresses"
+
+/* Parses a public address from untrusted text. Returns false, with `out` undefined, unless the text
+ * is a routable unicast IP address without a port. */
+static inline bool hm_nginx_parse_public_address(struct hm_bytes text, struct hm_addr *out)
+{
+    char copy[HM_ADDR_TEXT_BYTES];
+    return hm_text_copy(text, copy, sizeof copy) && hm_addr_parse(copy, 0, out) && out->port == 0 &&
+           hm_addr_reach(out) == HM_REACH_ROUTED;
+}
+
 /* Returns true if a live member with the nginx role has this IP address. Scans all consumer
  * records. */
 static inline bool hm_nginx_is_member_at(const struct hm_module_ctx *ctx, const struct hm_addr *at)

@@ -11,6 +11,8 @@
 #include "dns_processor/role/transfers/secondary_zones.h"
 #include "dns_processor/settings/zone_options.h"
 
+#include <hivemind/sites.h>
+
 #include <stdio.h>
 
 #define COMPLETE_CHECK_MS 200  /* interval of checks until the catalog is complete */
@@ -258,7 +260,7 @@ static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, stru
     if (file && hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), hm_dns_key_zone(key))) {
         hm_dns_catalog_sync_zones(dns, true);
     }
-    if (hm_name_is(scope, HM_SCOPE_CONSUMERS)) {
+    if (hm_name_is(scope, HM_SCOPE_CONSUMERS) || hm_name_is(scope, HM_NGINX_SCOPE_PUBLIC)) {
         update_proxies(dns);
     }
     if (hm_dns_lists_servers(scope)) {

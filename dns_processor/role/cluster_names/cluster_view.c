@@ -1,6 +1,7 @@
 #include "dns_processor/role/cluster_names/cluster_view.h"
 
 #include "core/base/words.h"
+#include "core/conf/networks.h"
 #include "core/wire/message.h"
 #include "core/wire/tags.h"
 #include "dns_processor/role/cluster_names/role_records.h"
@@ -105,6 +106,15 @@ static bool has_role(const struct hm_consumer *consumer, const char *role)
     return HM_FIND(consumer->roles, consumer->roles_count, own, hm_name_is(&own->name, role));
 }
 
+/* Returns the public address of the nginx node with this lower-case name, or the zero address. */
+static struct hm_addr find_public_address(const struct hm_module_ctx *ctx, struct hm_bytes node)
+{
+    const struct hm_module_record *record = hm_role_record(ctx, HM_NGINX_SCOPE_PUBLIC, node);
+    struct hm_addr addr;
+    return record && hm_nginx_parse_public_address(record->value, &addr) ? addr
+                                                                         : (struct hm_addr){0};
+}
+
 void hm_dns_cluster_proxies(const struct hm_module_ctx *ctx, struct hm_dns_targets *out)
 {
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(ctx), HM_SCOPE_CONSUMERS, NULL);
@@ -117,6 +127,7 @@ void hm_dns_cluster_proxies(const struct hm_module_ctx *ctx, struct hm_dns_targe
             !consumer->failed && has_role(consumer, ROLE_PROXY) &&
             !has_role(consumer, HM_NGINX_NO_SITES)) {
             hm_dns_targets_add_address(out, &consumer->addr, false);
+            out->addresses[out->address_count - 1].public_addr = find_public_address(ctx, at->key);
         }
     }
 }
@@ -220,6 +231,17 @@ static void leave_out_other_ports(struct hm_dns_targets *nginx)
     }
 }
 
+/* Returns true if the virtual host resolves to public addresses only: an nginx member has a public
+ * address, and the virtual host has no IP allowlist. The stored allowlist is committed state, so
+ * the live view and the committed zones agree. */
+static bool is_public_site(const struct hm_module_ctx *ctx, const struct hm_dns_targets *proxies,
+                           struct hm_bytes site)
+{
+    return HM_FIND(proxies->addresses, proxies->address_count, proxy,
+                   !hm_addr_is_none(&proxy->public_addr)) &&
+           !hm_role_record(ctx, HM_SCOPE_CLOSED, site);
+}
+
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                           const char *name, struct hm_name *service, struct hm_dns_targets *out)
 {
@@ -235,6 +257,10 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     (void)view->service(view->context, &nginx_service, &nginx);
     leave_out_other_ports(&nginx);
     add_site_vips(ctx, view, hm_bytes_of_text(name), proxies, &nginx, out);
+    bool is_public = is_public_site(ctx, proxies, hm_bytes_of_text(name));
+    if (is_public) {
+        HM_FILTER(out->addresses, out->address_count, vip, !hm_networks_is_private(&vip->addr));
+    }
     /* Without a quorum, the VIP of a failed machine does not fail over, and a VIP of the other
      * address family cannot replace it. An IPv4-only VIP also replaces nginx's IPv6 addresses,
      * because browsers would prefer them. */
@@ -246,9 +272,11 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
         /* The second pass runs if all nginx members are down, and adds them anyway. */
         for (size_t i = 0; i < proxies->address_count; i++) {
             const struct hm_addr *addr = &proxies->addresses[i].addr;
-            if ((addr->family == 4 ? needs_ipv4 : needs_ipv6) &&
-                (all || !is_out(&nginx, addr, false))) {
-                hm_dns_targets_add_address(out, addr, is_out(&nginx, addr, true));
+            const struct hm_addr *answer = is_public ? &proxies->addresses[i].public_addr : addr;
+            bool is_needed =
+                !hm_addr_is_none(answer) && (answer->family == 4 ? needs_ipv4 : needs_ipv6);
+            if (is_needed && (all || !is_out(&nginx, addr, false))) {
+                hm_dns_targets_add_address(out, answer, is_out(&nginx, addr, true));
             }
         }
     }
@@ -378,9 +406,9 @@ uint32_t hm_dns_cluster_serial(const struct hm_module_ctx *ctx)
 {
     const struct hm_records *records = hm_module_records(ctx);
     static const char *const scopes[] = {
-        HM_SCOPE_HOSTS,       HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_VHOSTS,
-        HM_SCOPE_CONSUMERS,   HM_DNS_SCOPE_ZONES,      HM_DNS_SCOPE_NAMED,
-        HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS,    HM_DNS_SCOPE_APPROVALS};
+        HM_SCOPE_HOSTS,         HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_VHOSTS,      HM_SCOPE_CONSUMERS,
+        HM_DNS_SCOPE_ZONES,     HM_DNS_SCOPE_NAMED,      HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS,
+        HM_DNS_SCOPE_APPROVALS, HM_NGINX_SCOPE_PUBLIC,   HM_SCOPE_CLOSED};
     uint64_t sum = hm_dns_role_records_version(records);
     for (size_t i = 0; i < HM_COUNT(scopes); i++) {
         struct hm_name scope = hm_name_of(scopes[i]);

@@ -33,7 +33,8 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
 bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                         const struct hm_dns_shown_tags *shown, const char *zone, const char *name);
 
-/* Gathers the addresses of all nginx members that have not failed, ordered by their names. */
+/* Gathers the addresses and public addresses of all nginx members that have not failed, ordered by
+ * their names. */
 void hm_dns_cluster_proxies(const struct hm_module_ctx *ctx, struct hm_dns_targets *out);
 
 /* Returns the serial of the committed zones: the sum, modulo 2^32, of the versions of all scopes

@@ -178,9 +178,12 @@ static bool have_proxies_moved(struct hm_dns_synthesis *composer)
     uint64_t before = composer->proxies;
     composer->proxies = proxies->address_count;
     for (size_t i = 0; i < proxies->address_count; i++) {
-        const struct hm_addr *addr = &proxies->addresses[i].addr;
+        const struct hm_dns_address *proxy = &proxies->addresses[i];
         composer->proxies =
-            hm_hash(composer->proxies, (struct hm_bytes){addr->ip, sizeof addr->ip});
+            hm_hash(composer->proxies, (struct hm_bytes){proxy->addr.ip, sizeof proxy->addr.ip});
+        composer->proxies =
+            hm_hash(composer->proxies,
+                    (struct hm_bytes){proxy->public_addr.ip, sizeof proxy->public_addr.ip});
     }
     return composer->proxies != before;
 }
@@ -294,7 +297,10 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_
         differs = hm_dns_delegations_differ(&composer->delegations, &zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_NAMED)) {
         return follow_servers(composer, &zones, hm_dns_key_zone(note->key));
-    } else if (hm_dns_lists_servers(&note->scope)) {
+    } else if (hm_name_is(&note->scope, HM_SCOPE_CLOSED)) {
+        add_name(composer, note->key); /* the allowlist selects public or private addresses */
+    } else if (hm_dns_lists_servers(&note->scope) ||
+               hm_name_is(&note->scope, HM_NGINX_SCOPE_PUBLIC)) {
         return follow_consumers(composer, &zones);
     } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
         const struct hm_dns_named *zone = hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));

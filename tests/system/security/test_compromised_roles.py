@@ -284,6 +284,18 @@ def test_nginx_publishes_only_its_own_local_files():
         assert "web-nginx" not in done(node, "events")
 
 
+def test_nginx_publishes_only_its_own_public_address():
+    with Secure() as cluster:
+        node = cluster.found("control")
+        puppet = admit_puppet(cluster, "nginx")
+        puppet.do(WRITE, "nginx.public_addresses", "evil-nginx", "203.0.113.7")
+        assert "203.0.113.7" in done(node, "events")
+        with contextlib.closing(Control(puppet.node.socket)) as control:  # a denied write is retried, and gets no reply
+            control.ask_role("nginx", puppet.id, WRITE, b"nginx.public_addresses\nweb-nginx\n203.0.113.8")
+            until("the write is denied", lambda: node.logged("request denied"))
+        assert "web-nginx" not in done(node, "events")
+
+
 def test_local_files_of_former_nginx_nodes_are_pruned():
     with Secure() as cluster:
         node = cluster.found("control, writer", text=modules(cluster, "writer"))
