@@ -78,7 +78,7 @@ static bool announce_service(const struct target *target, const struct hm_contai
         hm_buf_append_text(why, service.name.size == 0
                                     ? text
                                     : "its port is not published on an address that other machines "
-                                      "can reach; use ports: [\"80\"]");
+                                      "can reach; use ports: [\"NODE_IP::80\"]");
         return false;
     }
     /* The previous container is gone, so one disallowed site must not take down the others. If

@@ -272,7 +272,7 @@ static uint16_t find_port(const struct hm_container *container,
         item->why = hm_bytes_of_text(
             has_other || is_open
                 ? "the label does not specify one of the container's ports; " WRITE_PORT
-                : "the container has no published port; add ports: [\"80\"] to "
+                : "the container has no published port; add ports: [\"NODE_IP::80\"] to "
                   "the compose file, or add --address NETWORK to the label");
     }
     return protocol && strcmp(protocol, "/tcp") != 0 ? 0 : port;

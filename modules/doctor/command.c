@@ -53,6 +53,7 @@ static const struct builtin_check {
     {"resolver", hm_check_resolver},
     {"services", hm_check_services},
     {"certificates", hm_check_certificates},
+    {"exposed-backends", hm_check_exposed_backends},
     {"backups", hm_check_backups},
 };
 

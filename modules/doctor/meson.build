@@ -21,6 +21,7 @@ module = {
     '../../dns_processor/admin/parent_zone_check.c',
     '../../dns_processor/admin/port_check.c',
     '../../dns_processor/admin/server_checks.c',
+    '../../ngx_hivemind/admin/exposure_check.c',
     '../../ngx_hivemind/admin/nginx_checks.c',
   ),
   'dependencies': [cluster_problems, setup_machine, jansson, sodium],

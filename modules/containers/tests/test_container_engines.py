@@ -24,6 +24,8 @@ DAEMONS = {"docker": ["dockerd"], "podman": ["podman", "system", "service", "--t
 SOCKETS = {"docker": "/run/docker.sock", "podman": "/run/podman/podman.sock"}
 ADDRESS = "10.9.0.1"
 SITE = "shop.corp.internal"
+RESOLVER = "10.9.0.2"  # for outside names
+SETTINGS = f"control: {{bootstrap: true}}\ndns: {{listen: [{ADDRESS}], zones: [{{name: corp.internal}}]}}\n"
 # At the stop signal it takes no new requests, and finishes those that it has.
 APPLICATION = """
 import http.server, os, signal, threading
@@ -112,11 +114,12 @@ def machine(name):
         net = places.Net(0)
         stack.callback(net.close)
         net.add(f"{ADDRESS}/24")
+        net.add(f"{RESOLVER}/24")
         unpack_engine(stack, name, cluster.dir)
         stack.enter_context(daemon(cluster.dir, *DAEMONS[name]))
         until("the engine answers", lambda: os.path.exists(SOCKETS[name]))
         make_image(name, cluster.dir)
-        node = cluster.add("web-1", 9610, "control, host", "control: {bootstrap: true}\n", host=ADDRESS).start()
+        node = cluster.add("web-1", 9610, "control, dns, host", SETTINGS, host=ADDRESS).start()
         until("it is healthy", node.is_healthy)
         cluster.dir.chmod(0o755)
         (cluster.dir / "nginx.conf").write_text(NGINX.format(
@@ -158,7 +161,7 @@ def check_engine(name):
     shops = {"shop-1", "shop-2"}
     with machine(name) as node:
         for shop in shops:
-            run(name, "run", "-d", "--name", shop, "--hostname", shop, "-v", "/usr:/usr:ro", "-p", "80", "--label", f"hivemind=shop --vhost {SITE}",
+            run(name, "run", "-d", "--name", shop, "--hostname", shop, "-v", "/usr:/usr:ro", "-p", f"{ADDRESS}::80", "--label", f"hivemind=shop --vhost {SITE}",
                 "--health-cmd", "/usr/bin/test ! -e /ill", "--health-interval", "1s", "--health-retries", "1", "empty", "/usr/bin/python3", "-c",
                 APPLICATION)
 
@@ -179,6 +182,21 @@ def check_engine(name):
 
 def test_docker():
     check_engine("docker")
+
+
+def test_containers_resolve_cluster_names():
+    """With the DNS servers in the order of docs/how-to/containers.md, on the default bridge and on a network like Compose's."""
+    with machine("docker") as node, daemon(
+            node.dir, "/usr/sbin/dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--pid-file=", "--no-resolv", "--no-hosts",
+            "--bind-interfaces", f"--listen-address={RESOLVER}", "--host-record=outside.example,192.0.2.1", "--local=/#/"):
+        run("docker", "network", "create", "corp_default")
+
+        def resolve(network, name):
+            return subprocess.run(["docker", "run", "--rm", "--network", network, "--dns", ADDRESS, "--dns", RESOLVER, "-v", "/usr:/usr:ro",
+                                   "empty", "/usr/bin/getent", "hosts", name], capture_output=True, text=True, check=False).stdout.split()[:1]
+        for network in "bridge", "corp_default":
+            for name, address in ("web-1.host.corp.internal", ADDRESS), ("outside.example", "192.0.2.1"):
+                until(f"{name} resolves on {network}", lambda query=(network, name), address=address: resolve(*query) == [address])
 
 
 def test_podman():

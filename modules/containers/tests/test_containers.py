@@ -125,7 +125,7 @@ def test_labels():
             other.run("nowhere-1", 80, {"hivemind": "nowhere"}, ip="", listens=False)
             until("both are told", lambda: {"failing container nowhere-1", "failing container wrong-1"} <= set(node.facts()))
         for name, why in ("closed-1", "no published port"), ("local-1", "that other machines can reach"):
-            assert re.search(rf'{why}; # \w+ ports: \["80"\]', facts[f"failing container {name}"]), facts
+            assert re.search(rf'{why}; # \w+ ports: \["NODE_IP::80"\]', facts[f"failing container {name}"]), facts
         assert "unrecognized option '--wieght'; # change the container's label" in facts["failing container wrong-1"], facts
         for name in "open-1", "outer-1":
             assert "; # add the container port to the label" in facts[f"failing container {name}"], facts
