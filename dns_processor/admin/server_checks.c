@@ -2,6 +2,7 @@
  * accept the answers. */
 #include "modules/doctor/doctor.h"
 
+#include "core/io/text_file.h"
 #include "core/state/members.h"
 #include "core/wire/message.h"
 #include "modules/setup/machine/dns_probe.h"
@@ -32,13 +33,6 @@ static struct hm_addr find_server(struct hm_doctor *doctor, const struct hm_conf
     }
     addr.port = line && line->addr.port ? line->addr.port : HM_DNS_PORT;
     return addr;
-}
-
-static bool answers_for_zone(const struct hm_addr *server, const char *zone)
-{
-    struct hm_dns_response reply;
-    return hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, QUERY_MS, &reply) == HM_OK &&
-           reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
 }
 
 /* Returns true if a resolver can still reach a DNS server of the zone. The resolver caches the
@@ -103,7 +97,7 @@ static void fix_resolver(struct hm_doctor *doctor, enum hm_resolver_kind kind,
     HM_LOCAL(hm_buf, content);
     HM_LOCAL(hm_buf, format);
     char directory[128];
-    hm_resolver_write(kind, zones, count, server, &content);
+    hm_resolver_write(kind, zones, count, server, 1, &content);
     put_format(&format, hm_buf_view(&content));
     snprintf(directory, sizeof directory, "%s", way->file);
     hm_doctor_fix(doctor, "mkdir -p %s && printf '%s' > %s", dirname(directory),
@@ -112,17 +106,38 @@ static void fix_resolver(struct hm_doctor *doctor, enum hm_resolver_kind kind,
                   way->unit);
 }
 
-void hm_check_resolver(struct hm_doctor *doctor)
+/* On a node without role dns: queries the servers that the setup listed in the resolver's file. */
+static void check_listed_servers(struct hm_doctor *doctor)
 {
-    const struct hm_conf_node *section =
-        doctor->has_settings ? hm_settings_section(&doctor->settings, "dns") : NULL;
+    struct hm_local_resolver resolver;
+    HM_LOCAL(hm_buf, text);
+    hm_resolver_find(&resolver);
+    const struct hm_resolver_way *way = hm_resolver_way(resolver.kind);
+    if (!way->file || !hm_text_read(way->file, &text)) {
+        return;
+    }
+    const struct hm_resolver_forwarding listed = hm_resolver_read(hm_buf_view(&text));
+    HM_EACH(listed.servers, listed.server_count, server) {
+        if (listed.zone[0] && !hm_dns_probe_zone(server, listed.zone, QUERY_MS)) {
+            hm_doctor_problem(doctor,
+                              "%s lists the DNS server %s, which does not answer for zone %s",
+                              way->file, HM_IP_TEXT(server), listed.zone);
+            hm_doctor_fix(
+                doctor,
+                "# start that server or, if it is permanently gone, select the servers again:");
+            hm_doctor_fix(doctor,
+                          access(HM_DOCTOR_FILE, F_OK) == 0 ? "hivemind join" : "hivemind join -");
+        }
+    }
+}
+
+/* On a node with role dns, whose settings are in `section`. */
+static void check_forwarding(struct hm_doctor *doctor, const struct hm_conf_node *section)
+{
     const char *zones[ZONES_MAX];
     const char *unknown = NULL;
     size_t count = 0;
     struct hm_local_resolver resolver;
-    if (!section || !doctor->answers) {
-        return;
-    }
     struct hm_addr server = find_server(doctor, section);
     for (const struct hm_conf_node *zone = hm_conf_first(section, "zones");
          zone && count < ZONES_MAX; zone = zone->next) {
@@ -131,11 +146,11 @@ void hm_check_resolver(struct hm_doctor *doctor)
     hm_resolver_find(&resolver);
     const struct hm_resolver_way *way = hm_resolver_way(resolver.kind);
     if (count == 0 || !way || hm_addr_is_none(&resolver.server) ||
-        !answers_for_zone(&server, zones[0])) {
+        !hm_dns_probe_zone(&server, zones[0], QUERY_MS)) {
         return;
     }
     for (size_t i = 0; i < count && !unknown; i++) {
-        bool knows = answers_for_zone(&resolver.server, zones[i]) &&
+        bool knows = hm_dns_probe_zone(&resolver.server, zones[i], QUERY_MS) &&
                      reaches_zone(&resolver.server, zones[i]) &&
                      !drops_addresses(doctor, &resolver.server, zones[i], &server);
         unknown = knows ? NULL : zones[i];
@@ -149,6 +164,17 @@ void hm_check_resolver(struct hm_doctor *doctor)
             "private addresses",
             way->name, unknown);
         fix_resolver(doctor, resolver.kind, zones, count, &server);
+    }
+}
+
+void hm_check_resolver(struct hm_doctor *doctor)
+{
+    const struct hm_conf_node *section =
+        doctor->has_settings ? hm_settings_section(&doctor->settings, "dns") : NULL;
+    if (doctor->answers && section) {
+        check_forwarding(doctor, section);
+    } else if (doctor->answers) {
+        check_listed_servers(doctor);
     }
 }
 

@@ -226,6 +226,9 @@ void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *
         (plan->request->advertise || !hm_addr_is_none(&plan->place.advertise))) {
         hm_buf_printf(out, ";\n    advertise %s", HM_IP_TEXT(&plan->own));
     }
+    if (!hm_addr_is_none(&plan->public_address)) {
+        hm_buf_printf(out, ";\n    public_address %s", HM_IP_TEXT(&plan->public_address));
+    }
     put_value(out, HM_CONF_NGINX, ";\n    name ", hm_setup_name_nginx(plan).text, ";\n}\n");
 }
 

@@ -26,6 +26,8 @@ enum {
     KEY_NAME,
     KEY_ADDRESS,
     KEY_HTTP_PORT,
+    KEY_PUBLIC_ADDRESS,
+    KEY_NO_RESOLVER,
     KEY_DRY_RUN,
     KEY_RESTORE,
     KEY_REPLACE,
@@ -46,6 +48,8 @@ static const struct argp_option options[] = {
      "default route)"},
     {"http-port", KEY_HTTP_PORT, "PORT", 0,
      "Port on which nginx serves virtual hosts (default: 80)"},
+    {"public-address", KEY_PUBLIC_ADDRESS, "IP", 0, HM_SETUP_PUBLIC_ADDRESS_HELP},
+    {"no-resolver", KEY_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
     {"dry-run", KEY_DRY_RUN, NULL, 0, "Print the files without changing anything"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
     {"key", KEY_KEY, "KEYFILE|-", 0,
@@ -79,6 +83,15 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
         if (!hm_setup_parse_roles(text, &init->setup.roles, &error)) {
             argp_error(state, "%s", hm_buf_text(&error));
         }
+        break;
+    case KEY_PUBLIC_ADDRESS:
+        if (!hm_setup_check_public_address(text, &error)) {
+            argp_error(state, "%s", hm_buf_text(&error));
+        }
+        init->setup.public_address = text;
+        break;
+    case KEY_NO_RESOLVER:
+        init->setup.skips_resolver = true;
         break;
     case KEY_HTTP_PORT:
         init->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);

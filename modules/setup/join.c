@@ -30,6 +30,8 @@ enum {
     KEY_NO_CONTROL,
     KEY_ADDRESS,
     KEY_HTTP_PORT,
+    KEY_PUBLIC_ADDRESS,
+    KEY_NO_RESOLVER,
     KEY_DRY_RUN,
     KEY_MOVE,
     KEY_RENAME,
@@ -47,6 +49,8 @@ static const struct argp_option options[] = {
      "to the cluster)"},
     {"http-port", KEY_HTTP_PORT, "PORT", 0,
      "Port on which nginx serves virtual hosts (default: 80)"},
+    {"public-address", KEY_PUBLIC_ADDRESS, "IP", 0, HM_SETUP_PUBLIC_ADDRESS_HELP},
+    {"no-resolver", KEY_NO_RESOLVER, NULL, 0, HM_SETUP_NO_RESOLVER_HELP},
     {"dry-run", KEY_DRY_RUN, NULL, 0,
      "Contact the cluster and print the files, without setting up this machine"},
     {"move", KEY_MOVE, NULL, 0,
@@ -99,6 +103,13 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
     case KEY_NAME:
     case KEY_RENAME:
         own->name = hm_option_name(state, text, "the node name");
+        break;
+    case KEY_PUBLIC_ADDRESS:
+        good = hm_setup_check_public_address(text, &error);
+        own->setup.public_address = text;
+        break;
+    case KEY_NO_RESOLVER:
+        own->setup.skips_resolver = true;
         break;
     case KEY_HTTP_PORT:
         own->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);

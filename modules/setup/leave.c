@@ -129,6 +129,7 @@ static int run_leave(struct hm_given *given)
     /* With --socket the caller means exactly one node. */
     bool is_nginx = hm_control_is_of_nginx(&given->client.control);
     bool is_whole_machine = !given->options.socket && !is_nginx;
+    bool is_only_node = !given->options.socket && is_nginx && access(HM_SETUP_FILE, F_OK) != 0;
     struct hm_message reply;
     int code = hm_client_leave(&given->client, &reply);
     if (code == EXIT_OK && given->options.json) {
@@ -144,13 +145,13 @@ static int run_leave(struct hm_given *given)
     } else if (code == EXIT_OK) {
         hm_client_await_end(&given->client);
     }
-    if (code == EXIT_OK && is_whole_machine) {
+    if (code == EXIT_OK && (is_whole_machine || is_only_node)) {
         stop_forwarding(!given->options.json);
-        if (!given->options.json) {
-            warn_unit_enabled();
-            (void)fflush(stdout);
-            warn_nginx_member();
-        }
+    }
+    if (code == EXIT_OK && is_whole_machine && !given->options.json) {
+        warn_unit_enabled();
+        (void)fflush(stdout);
+        warn_nginx_member();
     }
     return code;
 }

@@ -37,6 +37,7 @@ module = {
     'setup.c',
     'summary.c',
     '../../dns_processor/admin/forwarding_step.c',
+    '../../dns_processor/admin/server_selection.c',
     '../../ngx_hivemind/admin/nginx_step.c',
   ),
   'dependencies': [cluster_problems, setup_machine, jansson, sodium],

@@ -448,6 +448,17 @@ static bool is_port_of_node(const struct hm_setup_plan *plan, uint16_t port)
            port == plan->listen.port || port == plan->place.advertise.port;
 }
 
+/* Returns the requested public address, or else the public address from an earlier run. */
+static struct hm_addr choose_public_address(const struct hm_setup *request)
+{
+    char earlier[HM_SETUP_WORD_BYTES] = "";
+    struct hm_addr addr;
+    (void)hm_setup_read_nginx_node("public_address", &earlier, 1);
+    const char *text = request->public_address ? request->public_address : earlier;
+    return hm_nginx_parse_public_address(hm_bytes_of_text(text), &addr) ? addr
+                                                                        : (struct hm_addr){0};
+}
+
 /* Without --roles, role nginx is added on every machine that has the module, except on a machine
  * whose roles were previously chosen without nginx. */
 static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *error)
@@ -484,6 +495,12 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
         (plan->request->keeps_roles ? !is_begun
                                     : (~plan->roles & (HM_SETUP_DNS | HM_SETUP_HOST)) != 0);
     plan->roles |= able && (chosen == 0 ? !lacks_it : chosen & HM_SETUP_NGINX) ? HM_SETUP_NGINX : 0;
+    plan->public_address = choose_public_address(plan->request);
+    if (plan->request->public_address && !(plan->roles & HM_SETUP_NGINX)) {
+        hm_buf_append_text(error, "cannot use --public-address: this machine does not have role "
+                                  "nginx. Omit the option, or add the role");
+        return HM_BAD_ARGUMENT;
+    }
     return HM_OK;
 }
 

@@ -51,7 +51,8 @@ struct hm_setup_plan {
     size_t zone_count;
     char zone_names[HM_SETUP_ZONES_MAX][HM_DOMAIN_MAX + 1]; /* storage for zone names */
     uint16_t http_port;
-    bool https; /* nginx serves the sites at port 443, too */
+    struct hm_addr public_address; /* of nginx; may be none */
+    bool https;                    /* nginx serves the sites at port 443, too */
 
     struct hm_addr own;        /* address for other machines */
     struct hm_port_owner busy; /* owner of port 53 at that address; addr none: nobody */

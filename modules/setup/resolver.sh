@@ -4,6 +4,7 @@
 # 20 s.
 # `resolver aside` disables the file when the node leaves or its package is removed, by appending ~ to the name.
 # Resolvers ignore such files. `resolver back` enables the file when a node starts again.
+# reset-failed clears systemd's start rate limit, which would otherwise leave the resolver stopped after several restarts.
 set -u
 for place in systemd-resolved:/etc/systemd/resolved.conf.d dnsmasq:/etc/dnsmasq.d \
     NetworkManager:/etc/NetworkManager/dnsmasq.d unbound:/etc/unbound/unbound.conf.d; do
@@ -13,7 +14,7 @@ for place in systemd-resolved:/etc/systemd/resolved.conf.d dnsmasq:/etc/dnsmasq.
     grep -qs "^# Forwards the cluster zones to the Hivemind DNS server" "$from" || continue
     if ! mv "$from" "$to" 2>/dev/null; then
         echo "  cannot rename $from, so DNS forwarding in $unit is unchanged. Run \`sudo $0 $1\`."
-    elif systemctl is-active --quiet "$unit" && systemctl restart "$unit"; then
+    elif systemctl is-active --quiet "$unit" && systemctl reset-failed "$unit" && systemctl restart "$unit"; then
         echo "  renamed $from to $to, and restarted $unit"
     fi
 done

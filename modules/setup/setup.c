@@ -10,6 +10,7 @@
 #include "modules/setup/steps.h"
 
 #include <hivemind/json.h>
+#include <hivemind/sites.h>
 
 #include <errno.h>
 #include <fcntl.h>
@@ -58,6 +59,20 @@ bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, stru
         return false;
     }
     *out = (struct hm_setup_service){name, (uint16_t)port};
+    return true;
+}
+
+bool hm_setup_check_public_address(const char *text, struct hm_buf *error)
+{
+    struct hm_addr addr;
+    if (strcmp(text, "none") != 0 &&
+        !hm_nginx_parse_public_address(hm_bytes_of_text(text), &addr)) {
+        hm_buf_printf(
+            error,
+            "invalid --public-address '%s': expected an IP address such as 203.0.113.7, or none",
+            text);
+        return false;
+    }
     return true;
 }
 
@@ -139,10 +154,11 @@ static void print_files(const struct hm_setup_plan *plan)
     }
     const enum hm_resolver_kind kinds[] = {hm_resolver_kind_of(plan->busy.program, plan->busy.unit),
                                            plan->resolver.kind};
-    for (size_t i = 0; i < 2 && plan->roles & HM_SETUP_DNS; i++) {
+    bool forwards = plan->roles & HM_SETUP_DNS && !plan->request->skips_resolver;
+    for (size_t i = 0; i < 2 && forwards; i++) {
         const struct hm_resolver_way *way = hm_resolver_way(kinds[i]);
         if (way->file && (i == 0 || kinds[i] != kinds[0])) {
-            hm_resolver_write(kinds[i], plan->zones, plan->zone_count, &plan->dns, &text);
+            hm_resolver_write(kinds[i], plan->zones, plan->zone_count, &plan->dns, 1, &text);
             print_file(way->file, &text);
         }
     }

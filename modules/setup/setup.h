@@ -38,6 +38,13 @@ enum hm_setup_role {
     HM_SETUP_VIP = 128,
 };
 
+/* The help texts of options that `init` and `join` share. */
+#define HM_SETUP_PUBLIC_ADDRESS_HELP                                                               \
+    "Address of this machine's nginx that DNS returns for virtual hosts without an IP allowlist; " \
+    "`none` removes the address"
+#define HM_SETUP_NO_RESOLVER_HELP \
+    "Do not configure this machine's DNS resolver to forward the cluster's zones"
+
 struct hm_backup_check;
 
 struct hm_setup_service {
@@ -71,8 +78,11 @@ struct hm_setup {
     const struct hm_setup_service *services; /* announced from the start */
     size_t service_count;
     const char *advertise; /* IP address for other machines; NULL: chosen automatically */
-    uint16_t http_port;    /* port of nginx; 0: 80 */
-    bool dry_run;          /* print the files, and change nothing */
+    /* The public address of nginx, or "none"; NULL: keep the present setting. */
+    const char *public_address;
+    bool skips_resolver; /* do not configure the resolvers of this machine */
+    uint16_t http_port;  /* port of nginx; 0: 80 */
+    bool dry_run;        /* print the files, and change nothing */
     /* Prints more lines at the end, when the node with this control socket runs. May be NULL. */
     void (*print_more)(const char *socket);
 };
@@ -88,6 +98,9 @@ bool hm_setup_parse_roles(const char *text, unsigned *roles, struct hm_buf *erro
  * undefined, if it is not an address of this machine. */
 HM_MUST_USE enum hm_status hm_setup_parse_address(const char *text, struct hm_addr *out,
                                                   struct hm_buf *error);
+/* Validates the value of --public-address. Returns false, with a message in `error`, if it is
+ * invalid. */
+bool hm_setup_check_public_address(const char *text, struct hm_buf *error);
 /* Parses a service such as "web:8080". Returns false, with a message in `error`, if it is
  * invalid. */
 bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, struct hm_buf *error);

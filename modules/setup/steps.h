@@ -39,7 +39,8 @@ int hm_setup_step_rights(struct hm_setup_steps *steps);
 int hm_setup_step_node(struct hm_setup_steps *steps);
 /* Configures and starts nginx (ngx_hivemind/admin/). */
 int hm_setup_step_nginx(struct hm_setup_steps *steps);
-/* Forwards the zones from this machine's resolvers to the node (dns_processor/admin/). */
+/* Forwards the zones from this machine's resolvers to the node or, without role dns, to the
+ * cluster's DNS servers (dns_processor/admin/). */
 int hm_setup_step_resolver(struct hm_setup_steps *steps);
 /* Runs the setup steps of the modules whose roles the node has. */
 int hm_setup_step_modules(struct hm_setup_steps *steps);

@@ -113,3 +113,10 @@ enum hm_status hm_dns_probe_query(const struct hm_addr *server, const char *name
     }
     return status;
 }
+
+bool hm_dns_probe_zone(const struct hm_addr *server, const char *zone, uint32_t timeout_ms)
+{
+    struct hm_dns_response reply;
+    return hm_dns_probe_query(server, zone, HM_DNS_TYPE_SOA, timeout_ms, &reply) == HM_OK &&
+           reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
+}

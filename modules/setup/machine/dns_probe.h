@@ -39,6 +39,9 @@ HM_MUST_USE enum hm_status hm_dns_probe_query(const struct hm_addr *server, cons
                                               uint16_t type, uint32_t timeout_ms,
                                               struct hm_dns_response *out);
 
+/* Returns true if the server returns the zone's SOA record within `timeout_ms`. */
+bool hm_dns_probe_zone(const struct hm_addr *server, const char *zone, uint32_t timeout_ms);
+
 /* Appends the question in wire format. False: the name is invalid. */
 bool hm_dns_probe_write_query(uint16_t id, const char *name, uint16_t type, struct hm_buf *out);
 /* Reads a reply; false: it does not answer this question. */

@@ -5,6 +5,8 @@
 #include "core/io/text_file.h"
 #include "core/machine/port_owner.h"
 
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define ABOUT "# Forwards the cluster zones to the Hivemind DNS server.\n"
@@ -100,11 +102,23 @@ static void write_server(const struct hm_addr *dns, char mark, struct hm_buf *ou
     }
 }
 
-static void write_resolved(const char *const *zones, size_t count, const struct hm_addr *dns,
-                           struct hm_buf *out)
+size_t hm_resolver_servers_max(enum hm_resolver_kind kind)
 {
-    hm_buf_printf(out, "[Resolve]\nDNS=%s\nDomains=",
-                  dns->port == HM_DNS_PORT ? HM_IP_TEXT(dns) : HM_ADDR_TEXT(dns));
+    /* systemd-resolved lists these servers first in /run/systemd/resolve/resolv.conf, which
+     * containers inherit. The C library reads only three entries (MAXNS), and one of the three
+     * must be the server for outside names. */
+    return kind == HM_RESOLVER_RESOLVED ? 2 : HM_RESOLVER_SERVERS_MAX;
+}
+
+static void write_resolved(const char *const *zones, size_t count, const struct hm_addr *servers,
+                           size_t server_count, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "[Resolve]\n");
+    HM_EACH(servers, server_count, server) {
+        hm_buf_printf(out, "DNS=%s\n",
+                      server->port == HM_DNS_PORT ? HM_IP_TEXT(server) : HM_ADDR_TEXT(server));
+    }
+    hm_buf_append_text(out, "Domains=");
     for (size_t i = 0; i < count; i++) {
         hm_buf_printf(out, "%s~%s", i > 0 ? " " : "", zones[i]);
     }
@@ -112,19 +126,25 @@ static void write_resolved(const char *const *zones, size_t count, const struct 
 }
 
 /* Writes rebind-domain-ok too: the zone has private addresses, which --stop-dns-rebind would
- * drop. */
-static void write_dnsmasq(const char *const *zones, size_t count, const struct hm_addr *dns,
-                          struct hm_buf *out)
+ * drop. Without all-servers, dnsmasq keeps querying a server that has failed. */
+static void write_dnsmasq(const char *const *zones, size_t count, const struct hm_addr *servers,
+                          size_t server_count, struct hm_buf *out)
 {
     for (size_t i = 0; i < count; i++) {
-        hm_buf_printf(out, "server=/%s/", zones[i]);
-        write_server(dns, '#', out);
-        hm_buf_printf(out, "\nrebind-domain-ok=/%s/\n", zones[i]);
+        HM_EACH(servers, server_count, server) {
+            hm_buf_printf(out, "server=/%s/", zones[i]);
+            write_server(server, '#', out);
+            hm_buf_append_text(out, "\n");
+        }
+        hm_buf_printf(out, "rebind-domain-ok=/%s/\n", zones[i]);
+    }
+    if (server_count > 1) {
+        hm_buf_append_text(out, "all-servers\n");
     }
 }
 
-static void write_unbound(const char *const *zones, size_t count, const struct hm_addr *dns,
-                          struct hm_buf *out)
+static void write_unbound(const char *const *zones, size_t count, const struct hm_addr *servers,
+                          size_t server_count, struct hm_buf *out)
 {
     hm_buf_append_text(out, "server:\n");
     for (size_t i = 0; i < count; i++) {
@@ -133,26 +153,71 @@ static void write_unbound(const char *const *zones, size_t count, const struct h
                       "    local-zone: \"%s\" transparent\n",
                       zones[i], zones[i], zones[i]);
     }
-    if (hm_addr_is_loopback(dns)) {
+    if (HM_FIND(servers, server_count, server, hm_addr_is_loopback(server))) {
         hm_buf_append_text(out, "    do-not-query-localhost: no\n");
     }
     for (size_t i = 0; i < count; i++) {
-        hm_buf_printf(out, "stub-zone:\n    name: \"%s\"\n    stub-addr: ", zones[i]);
-        write_server(dns, '@', out);
-        hm_buf_append_text(out, "\n");
+        hm_buf_printf(out, "stub-zone:\n    name: \"%s\"\n", zones[i]);
+        HM_EACH(servers, server_count, server) {
+            hm_buf_append_text(out, "    stub-addr: ");
+            write_server(server, '@', out);
+            hm_buf_append_text(out, "\n");
+        }
     }
 }
 
 void hm_resolver_write(enum hm_resolver_kind kind, const char *const *zones, size_t zone_count,
-                       const struct hm_addr *dns, struct hm_buf *out)
+                       const struct hm_addr *servers, size_t server_count, struct hm_buf *out)
 {
     HM_ASSERT(hm_resolver_way(kind)->file != NULL);
+    HM_ASSERT(server_count >= 1 && server_count <= hm_resolver_servers_max(kind));
     hm_buf_append_text(out, ABOUT);
     if (kind == HM_RESOLVER_RESOLVED) {
-        write_resolved(zones, zone_count, dns, out);
+        write_resolved(zones, zone_count, servers, server_count, out);
     } else if (kind == HM_RESOLVER_UNBOUND) {
-        write_unbound(zones, zone_count, dns, out);
+        write_unbound(zones, zone_count, servers, server_count, out);
     } else {
-        write_dnsmasq(zones, zone_count, dns, out);
+        write_dnsmasq(zones, zone_count, servers, server_count, out);
     }
+}
+
+/* ---- reading the configuration ---- */
+
+/* Adds a server in the syntax of any resolver: IP, IP:PORT, [IP6]:PORT, IP#PORT or IP@PORT. */
+static void add_server(char *text, struct hm_resolver_forwarding *out)
+{
+    struct hm_addr addr;
+    uint16_t port = HM_DNS_PORT;
+    char *mark = strpbrk(text, "#@");
+    if (mark) {
+        *mark = '\0';
+        port = (uint16_t)strtoul(mark + 1, NULL, 10);
+    }
+    if (out->server_count < HM_RESOLVER_SERVERS_MAX && hm_addr_parse(text, port, &addr) &&
+        !HM_FIND(out->servers, out->server_count, one, hm_addr_same_ip(one, &addr))) {
+        out->servers[out->server_count++] = addr;
+    }
+}
+
+struct hm_resolver_forwarding hm_resolver_read(struct hm_bytes text)
+{
+    struct hm_resolver_forwarding found = {.server_count = 0};
+    struct hm_bytes line;
+    while (hm_text_line(&text, &line)) {
+        char copy[4096], server[64];
+        (void)hm_text_copy(line, copy, sizeof copy);
+        if (sscanf(copy, "DNS=%63s", server) == 1 ||
+            sscanf(copy, "server=/%*[^/]/%63s", server) == 1 ||
+            sscanf(copy, " stub-addr: %63s", server) == 1) {
+            add_server(server, &found);
+        }
+        char zone[256];
+        bool has_zone = sscanf(copy, "Domains=~%255s", zone) == 1 ||
+                        sscanf(copy, "server=/%255[^/]", zone) == 1 ||
+                        sscanf(copy, " name: \"%255[^\"]", zone) == 1;
+        if (has_zone && !found.zone[0]) {
+            (void)hm_text_copy(hm_bytes_of_text(zone), found.zone, sizeof found.zone);
+        }
+    }
+    return found;
 }

@@ -4,7 +4,8 @@
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 
-#define HM_RESOLV_CONF "/etc/resolv.conf"
+#define HM_RESOLV_CONF          "/etc/resolv.conf"
+#define HM_RESOLVER_SERVERS_MAX 3u /* DNS servers in a generated file */
 
 enum hm_resolver_kind {
     HM_RESOLVER_NONE,            /* /etc/resolv.conf has no server, or a local one that does not
@@ -41,6 +42,18 @@ struct hm_addr hm_resolver_parse(struct hm_bytes resolv_conf);
 enum hm_resolver_kind hm_resolver_kind_of(const char *program, const char *unit);
 
 const struct hm_resolver_way *hm_resolver_way(enum hm_resolver_kind kind);
-/* Appends the content of the resolver's file that forwards `zones` to `dns`. */
+/* Returns how many DNS servers the resolver's file may list; at most HM_RESOLVER_SERVERS_MAX. */
+size_t hm_resolver_servers_max(enum hm_resolver_kind kind);
+/* Appends the content of the resolver's file that forwards `zones` to at least one server. */
 void hm_resolver_write(enum hm_resolver_kind kind, const char *const *zones, size_t zone_count,
-                       const struct hm_addr *dns, struct hm_buf *out);
+                       const struct hm_addr *servers, size_t server_count, struct hm_buf *out);
+
+/* The first zone in a resolver's file, and the first distinct servers. */
+struct hm_resolver_forwarding {
+    char zone[HM_DOMAIN_MAX + 1]; /* empty: none */
+    struct hm_addr servers[HM_RESOLVER_SERVERS_MAX];
+    size_t server_count;
+};
+
+/* Parses the output of hm_resolver_write for any kind of resolver. Ignores all other lines. */
+struct hm_resolver_forwarding hm_resolver_read(struct hm_bytes text);

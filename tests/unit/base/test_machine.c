@@ -185,10 +185,29 @@ static void expect_forward(enum hm_resolver_kind kind, const char *server, const
     struct hm_addr dns;
     struct hm_buf text = {0};
     assert_true(hm_addr_parse(server, 53, &dns));
-    hm_resolver_write(kind, zones, 2, &dns, &text);
+    hm_resolver_write(kind, zones, 2, &dns, 1, &text);
     hm_put_u8(&text, 0);
     assert_non_null(strstr((const char *)text.data, want));
     hm_buf_fini(&text);
+}
+
+TEST(reads_the_servers_of_each_resolver)
+{
+    static const char *const zones[] = {"home.arpa", "corp.internal"};
+    static const enum hm_resolver_kind kinds[] = {HM_RESOLVER_RESOLVED, HM_RESOLVER_DNSMASQ,
+                                                  HM_RESOLVER_UNBOUND};
+    struct hm_addr servers[2];
+    assert_true(hm_addr_parse("10.0.0.1", 53, &servers[0]));
+    assert_true(hm_addr_parse("2001:db8::1", 5300, &servers[1]));
+    HM_EACH(kinds, HM_COUNT(kinds), kind) {
+        HM_LOCAL(hm_buf, text);
+        hm_resolver_write(*kind, zones, 2, servers, 2, &text);
+        struct hm_resolver_forwarding found = hm_resolver_read(hm_buf_view(&text));
+        assert_string_equal(found.zone, "home.arpa");
+        assert_int_equal(found.server_count, 2);
+        assert_string_equal(HM_ADDR_TEXT(&found.servers[0]), "10.0.0.1:53");
+        assert_string_equal(HM_ADDR_TEXT(&found.servers[1]), "[2001:db8::1]:5300");
+    }
 }
 
 TEST(forwards_zones)
