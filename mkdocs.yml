@@ -52,6 +52,7 @@ nav:
           - Your own certificates: how-to/own-certificates.md
           - Certbot: how-to/certbot.md
           - DNS challenge: how-to/dns-challenge.md
+          - Certbot with a DNS provider: how-to/certbot-dns-provider.md
           - nginx without the module: how-to/nginx-without-module.md
       - DNS:
           - Forward a zone: how-to/forward-a-zone.md
@@ -72,6 +73,7 @@ nav:
       - Deployment:
           - Add and remove nodes: how-to/add-and-remove-nodes.md
           - Networking and ports: how-to/networking.md
+          - WireGuard or Tailscale: how-to/wireguard.md
           - systemd: how-to/systemd.md
           - apt repository: how-to/apt-repository.md
           - Ansible: how-to/ansible.md

@@ -21,6 +21,8 @@ if nginx_module
      'test_restore_reports_cluster_problems']},
     {'name': 'clones_full', 'script': files('test_clones.py'), 'suite': 'plain_full', 'timeout': 2400,
      'is_parallel': false},
+    {'name': 'networks_full', 'script': files('test_networks.py'), 'suite': 'plain_full', 'timeout': 2400,
+     'is_parallel': false},
     # Tests the packages that `./build.sh deb` has made.
     {'name': 'packages', 'script': files('test_packages.py'), 'suite': 'plain', 'timeout': 400, 'is_parallel': false,
      'priority': -1, 'args': ['test_life_of_a_package', 'test_removal_never_breaks_nginx', 'test_tarball']},
