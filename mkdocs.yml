@@ -83,6 +83,7 @@ nav:
           - Uninstall: how-to/uninstall.md
       - Monitoring and troubleshooting:
           - Monitoring: how-to/monitoring.md
+          - Alerts without Prometheus: how-to/alerts.md
           - Prometheus service discovery: how-to/prometheus.md
           - Web UI and HTTP API: how-to/web-ui-and-http-api.md
           - Troubleshooting: how-to/troubleshooting.md

@@ -8,7 +8,7 @@ ngx_table = declare_dependency(link_with: ngx_table_lib, dependencies: node)
 subdir('https')
 
 # The node is compiled with the project's warnings, and uses no nginx headers.
-nginx_node_lib = static_library('hm_ngx_node', https_node_sources, 'local_config.c', 'node_feeder.c', shared_role_sources,
+nginx_node_lib = static_library('hm_ngx_node', https_node_sources, 'local_config.c', 'node_feeder.c', 'site_list.c', shared_role_sources,
   dependencies: [ngx_table, io, jansson], build_by_default: false)
 
 # The files that are compiled against a particular nginx, either below or by nginx's own build.

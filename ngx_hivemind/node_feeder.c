@@ -10,6 +10,7 @@
 #include "ngx_hivemind/https/requests.h"
 #include "ngx_hivemind/local_config.h"
 #include "ngx_hivemind/route_builder.h"
+#include "ngx_hivemind/site_list.h"
 
 #include <hivemind/sites.h>
 
@@ -180,6 +181,21 @@ static void on_fini(struct hm_module_ctx *)
     hm_orders_stop(&only->https);
 }
 
+static void reply_site_list(struct hm_module_ctx *ctx, uint64_t token)
+{
+    HM_LOCAL(hm_buf, json);
+    struct hm_reply reply = {
+        .status = HM_BUSY,
+        .reason = hm_bytes_of_text(
+            "cannot list the sites: nginx is still loading the service catalog. Retry later")};
+    if (only->ready) {
+        on_show(only);
+        hm_site_list_append(ctx, only->sink.writer->table, &json);
+        reply = (struct hm_reply){.body = hm_buf_view(&json)};
+    }
+    hm_module_reply(ctx, token, &reply);
+}
+
 /* The node authorizes requests by role name, so reject requests addressed to any other name. */
 static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
@@ -193,6 +209,10 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
         HM_LOCAL(hm_buf, json);
         hm_local_config_compare(ctx, &json);
         hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&json)});
+        return;
+    }
+    if (request->number == HM_NGINX_REQUEST_SITE_RULES) {
+        reply_site_list(ctx, request->token);
         return;
     }
     hm_https_on_request(&only->https, request);
@@ -298,6 +318,7 @@ static const struct hm_request_type requests[] = {
     {HM_NGINX_REQUEST_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_NGINX_REQUEST_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_SITE_RULES, "list site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_NGINX_REQUEST_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };

@@ -1,12 +1,23 @@
-/* `hivemind events`: prints the events of the log, in order. */
+/* `hivemind events`: prints the events of the log in order, or passes them to a command. */
 #include "core/cli/cli.h"
 #include "core/cli/module_loader.h"
+#include "core/cli/service_watch.h"
+#include "core/machine/program.h"
+
+#include <hivemind/system.h>
 
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #define PAGE_EVENTS 256
 #define FOLLOW_MS   10000
+#define WATCH_MS    1000   /* longest interval at which the derived events are computed */
+#define COMMAND_MS  30000u /* time limit of the command for one event */
+
+/* The kinds of the events that are derived from the service catalog. */
+#define SERVICE_DOWN "service_down"
+#define SERVICE_UP   "service_up"
 
 static const struct argp_option options[] = {
     {"from", 'n', "N", 0, "Start at this log index (default: the oldest retained event)"},
@@ -14,16 +25,83 @@ static const struct argp_option options[] = {
      "Only events of the last 10m, 2h or 7d, or since a time such as 2026-01-31T18:00 (UTC)"},
     {"host", 'H', "NAME", 0, "Only events about this node or caused by it"},
     {"service", 'S', "NAME", 0, "Only events about the nodes that run this service"},
+    {"kind", 'K', "KIND,..", 0,
+     "Only events of these kinds, such as member_failed or service_down"},
     {"follow", 'f', NULL, 0, "Wait for new events and print them, until interrupted"},
+    {"exec", 'x', "COMMAND", 0,
+     "With --follow: run this shell command for each new event, with the event as JSON on standard "
+     "input"},
     {0},
 };
 
 struct own {
     uint64_t from;
     uint64_t since_ms;
+    bool watches_services; /* derived events are wanted */
+    struct hm_service_watch watch;
+    hm_ms watch_at; /* when to compute the derived events next */
     struct hm_event_hosts hosts;
     struct hm_control_sides control_sides;
 };
+
+/* ---- options ---- */
+
+/* Removes the first item from a comma-separated list, and returns the item. */
+static struct hm_bytes take_item(const char **list)
+{
+    struct hm_bytes item = {(const uint8_t *)*list, strcspn(*list, ",")};
+    *list += item.size + ((*list)[item.size] == ',');
+    return item;
+}
+
+static bool is_kind_wanted(const struct hm_given *given, const char *kind)
+{
+    const char *list = hm_given_option(given, 'K');
+    while (list && *list) {
+        if (hm_text_is(take_item(&list), kind)) {
+            return true;
+        }
+    }
+    return list == NULL;
+}
+
+static void check_kind(struct argp_state *state, struct hm_bytes name)
+{
+    HM_LOCAL(hm_buf, known);
+    bool is_known = hm_text_is(name, SERVICE_DOWN) || hm_text_is(name, SERVICE_UP);
+    for (enum hm_message_kind kind = HM_MSG_NONE;
+         (kind = hm_message_kind_after(kind)) != HM_MSG_NONE;) {
+        if (hm_message_class(kind) == HM_CLASS_EVENT) {
+            is_known = is_known || hm_text_is(name, hm_message_name(kind));
+            hm_buf_printf(&known, "%s, ", hm_message_name(kind));
+        }
+    }
+    if (!is_known) {
+        argp_error(state,
+                   "unknown event kind '%.*s'. The kinds are %s" SERVICE_DOWN " and " SERVICE_UP,
+                   HM_TEXT(name), hm_buf_text(&known));
+    }
+}
+
+static void check_kinds_and_command(struct hm_given *given, struct argp_state *state)
+{
+    struct own *own = given->own;
+    const char *kinds = hm_given_option(given, 'K');
+    const char *command = hm_given_option(given, 'x');
+    for (const char *rest = kinds; rest; rest = *rest ? rest : NULL) {
+        check_kind(state, take_item(&rest));
+    }
+    bool wants_derived = is_kind_wanted(given, SERVICE_DOWN) || is_kind_wanted(given, SERVICE_UP);
+    own->watches_services = (kinds || command) && wants_derived;
+    if (command && !hm_given_option(given, 'f')) {
+        argp_error(state, "--exec requires --follow");
+    }
+    if (own->watches_services && !hm_given_option(given, 'f')) {
+        argp_error(state,
+                   SERVICE_DOWN " and " SERVICE_UP
+                                " require --follow, because they are not stored in the event log");
+    }
+}
 
 /* Parses a date with an optional time, in the format that events are printed in, or a duration
  * before now. Returns Unix milliseconds. */
@@ -58,6 +136,70 @@ static void check_events(struct hm_given *given, struct argp_state *state)
     if (hm_given_option(given, 'S')) {
         hm_option_service(state, hm_given_option(given, 'S'));
     }
+    check_kinds_and_command(given, state);
+}
+
+/* ---- output ---- */
+
+/* Runs the command for an event. A failure is reported, and does not stop later events. */
+static void run_command(const char *command, const json_t *event)
+{
+    HM_LOCAL(hm_buf, input);
+    HM_LOCAL(hm_program_result, result);
+    const char *kind = hm_json_text_at(event, "kind");
+    hm_json_append_shown(event, JSON_COMPACT, &input);
+    hm_put_u8(&input, '\n');
+    enum hm_status status =
+        hm_program_run_with_input((const char *const[]){"/bin/sh", "-c", command, NULL},
+                                  hm_buf_view(&input), COMMAND_MS, &result);
+    fputs(hm_buf_text(&result.output), stdout);
+    fflush(stdout);
+    if (status == HM_TIMEOUT) {
+        hm_complain("the command for event %s was killed after %u seconds", kind,
+                    COMMAND_MS / 1000);
+    } else if (status != HM_OK) {
+        hm_complain("cannot run the command for event %s: %s", kind, hm_status_text(status));
+    } else if (result.exit_code != 0) {
+        hm_complain("the command for event %s failed with exit code %d", kind, result.exit_code);
+    }
+}
+
+static bool wants_json(const struct hm_given *given)
+{
+    return given->options.json || hm_given_option(given, 'x');
+}
+
+/* Passes an event to the command, or prints the event. Releases `event`. */
+static void deliver_json(const struct hm_given *given, json_t *event)
+{
+    const char *command = hm_given_option(given, 'x');
+    if (command) {
+        run_command(command, event);
+        json_decref(event);
+    } else {
+        hm_json_print_line(event);
+    }
+}
+
+/* Reports a derived event, which has neither a log index nor a host. */
+static void report_service(void *context, const char *service, bool is_down)
+{
+    const struct hm_given *given = context;
+    const char *kind = is_down ? SERVICE_DOWN : SERVICE_UP;
+    const char *only = hm_given_option(given, 'S');
+    if (!is_kind_wanted(given, kind) || hm_given_option(given, 'H') ||
+        (only && strcasecmp(only, service) != 0)) {
+        return;
+    }
+    HM_LOCAL(hm_buf, summary);
+    uint64_t now_ms = hm_wall_ms();
+    hm_buf_printf(&summary, "service %s is %s", service, is_down ? "down" : "no longer down");
+    if (wants_json(given)) {
+        deliver_json(given, json_pack("{s:s, s:s, s:s, s:s}", "time", HM_TIME_TEXT(now_ms), "kind",
+                                      kind, "service", service, "summary", hm_buf_text(&summary)));
+    } else {
+        printf("-  %s  %-14s  %s\n", HM_TIME_TEXT(now_ms), kind, hm_buf_text(&summary));
+    }
 }
 
 static void print_line(const struct hm_event_hosts *hosts, const struct hm_event *event,
@@ -67,6 +209,14 @@ static void print_line(const struct hm_event_hosts *hosts, const struct hm_event
     hm_show_event_text(hosts, body, &text);
     printf("%llu  %s  %-14s  %s\n", (unsigned long long)event->index, HM_TIME_TEXT(event->time_ms),
            hm_message_name(body->kind), hm_buf_text(&text));
+}
+
+static bool is_selected(const struct hm_given *given, const struct hm_event *event,
+                        const struct hm_message *body)
+{
+    const struct own *own = given->own;
+    return event->time_ms >= own->since_ms && event->index >= own->from &&
+           is_kind_wanted(given, hm_message_name(body->kind));
 }
 
 static void print_event(const struct hm_given *given, const struct hm_event *event)
@@ -83,27 +233,35 @@ static void print_event(const struct hm_given *given, const struct hm_event *eve
     hm_message_make_plain(&body, &arena);
     if (!hm_event_hosts_wants(&own->hosts, event, &body, hm_given_option(given, 'H'),
                               hm_given_option(given, 'S')) ||
-        event->time_ms < own->since_ms || event->index < own->from) {
+        !is_selected(given, event, &body)) {
         /* Filtered out, but later events refer to its names and services. */
-    } else if (given->options.json) {
-        hm_json_print_line(hm_show_event(&own->hosts, event, &body));
+    } else if (wants_json(given)) {
+        deliver_json(given, hm_show_event(&own->hosts, event, &body));
     } else {
         print_line(&own->hosts, event, &body);
     }
 }
 
+/* ---- reading the log ---- */
+
 /* Fetches the names of members whose join events are no longer retained. Otherwise their IDs
- * would be printed. */
+ * would be printed. For --exec, also skips the past events unless the user has asked for them, so
+ * that a restart does not repeat alerts. */
 static int learn_members(struct hm_given *given)
 {
     struct own *own = given->own;
     struct hm_message reply;
     struct hm_message query = HM_MSG(members_query, .all = true);
-    int code = hm_client_request(&given->client, &query, 0, HM_MSG_members_reply, &reply);
-    if (code == EXIT_OK) {
-        hm_event_hosts_note_members(&own->hosts, &reply.members_reply);
+    int code = hm_client_answer(&given->client, &query, 0, HM_MSG_members_reply, &reply);
+    if (code != EXIT_OK) {
+        return code;
     }
-    return code;
+    hm_event_hosts_note_members(&own->hosts, &reply.members_reply);
+    if (hm_given_option(given, 'x') && !hm_given_option(given, 'n') &&
+        !hm_given_option(given, 's')) {
+        own->from = reply.members_reply.index + 1;
+    }
+    return EXIT_OK;
 }
 
 /* True if events are missing at the start. */
@@ -116,12 +274,12 @@ static bool lacks_older(const struct own *own, const struct hm_events_reply *fir
 /* Prints page by page; without --follow up to the newest event. */
 static int print_pages(struct hm_given *given)
 {
-    const struct own *own = given->own;
+    struct own *own = given->own;
     bool first = true;
     uint64_t from = 0; /* earlier events provide the names and services of removed hosts */
     bool follow = hm_given_option(given, 'f');
     for (;;) {
-        uint32_t wait_ms = follow ? FOLLOW_MS : 0;
+        uint32_t wait_ms = own->watches_services ? WATCH_MS : follow ? FOLLOW_MS : 0;
         struct hm_message reply;
         struct hm_message query =
             HM_MSG(events_query, .from = from, .most = PAGE_EVENTS, .wait_ms = wait_ms);
@@ -140,9 +298,14 @@ static int print_pages(struct hm_given *given)
         for (uint32_t i = 0; i < page->events_count; i++) {
             print_event(given, &page->events[i]);
         }
-        fflush(stdout);
         from = page->next;
-        if (ferror(stdout) || (!follow && page->events_count == 0)) {
+        bool is_done = !follow && page->events_count == 0;
+        if (own->watches_services && hm_now_ms() >= own->watch_at) {
+            own->watch_at = hm_now_ms() + WATCH_MS / 2;
+            hm_service_watch_poll(&own->watch, &given->client, report_service, given);
+        }
+        fflush(stdout);
+        if (ferror(stdout) || is_done) {
             return EXIT_OK;
         }
     }
@@ -159,6 +322,7 @@ static int run_events(struct hm_given *given)
     own->hosts.control_sides = &own->control_sides;
     int code = learn_members(given);
     code = code == EXIT_OK ? print_pages(given) : code;
+    hm_service_watch_fini(&own->watch);
     hm_event_hosts_fini(&own->hosts);
     return code;
 }
@@ -167,8 +331,10 @@ const struct hm_command hm_command_events = {
     .name = "events",
     .help = "list the changes that the cluster has committed",
     .doc = "List the changes that the cluster has committed, in order.\vEach line shows the log "
-           "index, time, type and content of one event. With --format json, each line is a JSON "
-           "object.",
+           "index, time, kind and content of one event. With --format json, each line is a JSON "
+           "object. The kinds service_down and service_up are derived from the service catalog, "
+           "and are "
+           "reported only with --kind or --exec. See `hivemind help alerts`.",
     .options = options,
     .context_bytes = sizeof(struct own),
     .check = check_events,

@@ -47,6 +47,7 @@ cli_files = files(
   'protocol.c',
   'run.c',
   'schema.c',
+  'service_watch.c',
   'services.c',
   'settings_reader.c',
   'status.c',

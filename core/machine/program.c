@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -139,8 +140,9 @@ static enum hm_status collect_output(pid_t pid, int from, uint32_t timeout_ms,
     }
 }
 
-enum hm_status hm_program_run(const char *const argv[], uint32_t timeout_ms,
-                              struct hm_program_result *out)
+/* `input` is the descriptor for standard input, or -1. */
+static enum hm_status run_program(const char *const argv[], int input, uint32_t timeout_ms,
+                                  struct hm_program_result *out)
 {
     char path[HM_PROGRAM_PATH_BYTES];
     int ends[2];
@@ -153,12 +155,34 @@ enum hm_status hm_program_run(const char *const argv[], uint32_t timeout_ms,
         return HM_IO;
     }
     char **environment = make_environment();
-    int error = hm_child_process_start(path, argv, environment, -1, ends[1], &pid);
+    int error = hm_child_process_start(path, argv, environment, input, ends[1], &pid);
     hm_free(environment);
     close(ends[1]);
     (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
     enum hm_status status = error == 0 ? collect_output(pid, ends[0], timeout_ms, out) : HM_IO;
     close(ends[0]);
+    return status;
+}
+
+enum hm_status hm_program_run(const char *const argv[], uint32_t timeout_ms,
+                              struct hm_program_result *out)
+{
+    return run_program(argv, -1, timeout_ms, out);
+}
+
+/* The input is a file in memory, because writing to a pipe would block, or raise SIGPIPE, if the
+ * program does not read its input. */
+enum hm_status hm_program_run_with_input(const char *const argv[], struct hm_bytes input,
+                                         uint32_t timeout_ms, struct hm_program_result *out)
+{
+    *out = (struct hm_program_result){0};
+    int file = memfd_create("input", MFD_CLOEXEC);
+    if (file < 0) {
+        return HM_IO;
+    }
+    bool is_written = pwrite(file, input.data, input.size, 0) == (ssize_t)input.size;
+    enum hm_status status = is_written ? run_program(argv, file, timeout_ms, out) : HM_IO;
+    close(file);
     return status;
 }
 

@@ -26,6 +26,10 @@ bool hm_program_find(const char *name, char path[HM_PROGRAM_PATH_BYTES]);
  * could not be started. Call hm_program_result_fini in any case. */
 HM_MUST_USE enum hm_status hm_program_run(const char *const argv[], uint32_t timeout_ms,
                                           struct hm_program_result *out);
+/* Like hm_program_run, but the program reads `input` from its standard input. */
+HM_MUST_USE enum hm_status hm_program_run_with_input(const char *const argv[],
+                                                     struct hm_bytes input, uint32_t timeout_ms,
+                                                     struct hm_program_result *out);
 /* Runs a program. True: it has ended with exit code 0. */
 bool hm_program_succeeds(const char *const argv[], uint32_t timeout_ms);
 void hm_program_result_fini(struct hm_program_result *result);

@@ -67,12 +67,13 @@ static void member_came(struct hm_node *node, const struct hm_member *member, bo
     refresh_host(node, &member->id);
 }
 
-static void member_went(struct hm_node *node, const struct hm_id *id, const struct hm_name *name,
-                        bool failed)
+static void member_went(struct hm_node *node, const struct hm_member *member,
+                        enum hm_message_kind kind)
 {
-    hm_membership_on_went(node, id, name, failed);
+    const struct hm_id *id = &member->id;
+    hm_membership_on_went(node, id, &member->name, kind);
     hm_member_removal_forget_member(node, id);
-    if (!failed) {
+    if (kind == HM_MSG_member_left) {
         hm_named_logs_note_left(node, id);
     } else if (node->catalog) {
         hm_catalog_fail(node->catalog, id, node->view->time_ms);
@@ -109,10 +110,9 @@ void hm_event_dispatch_on_event(struct hm_node *node, const struct hm_event *eve
         hm_stale_data_directory_note_start(node, &body.member_started.id, body.member_started.boot);
         break;
     case HM_MSG_member_left:
-        member_went(node, &body.member_left.member.id, &body.member_left.member.name, false);
-        break;
     case HM_MSG_member_failed:
-        member_went(node, &body.member_failed.member.id, &body.member_failed.member.name, true);
+    case HM_MSG_member_stopped:
+        member_went(node, hm_event_member(&body), body.kind);
         break;
     case HM_MSG_host_changed:
         refresh_host(node, &body.host_changed.state.host);

@@ -60,6 +60,7 @@ static bool kind_of(const struct hm_message *body, enum hm_module_event_kind *ou
         {HM_MSG_member_changed, HM_EVENT_MEMBER_CHANGED},
         {HM_MSG_member_left, HM_EVENT_MEMBER_LEFT},
         {HM_MSG_member_failed, HM_EVENT_MEMBER_FAILED},
+        {HM_MSG_member_stopped, HM_EVENT_MEMBER_FAILED}, /* a role must react in the same way */
         {HM_MSG_member_started, HM_EVENT_MEMBER_STARTED},
         {HM_MSG_epoch_raised, HM_EVENT_EPOCH_RAISED},
         {HM_MSG_user_event, HM_EVENT_USER},

@@ -4,6 +4,7 @@
 
 #include "core/base/release.h"
 #include "core/node/catalog/catalog.h"
+#include "core/node/catalog/service_counts.h"
 #include "core/node/catalog/setting_conflicts.h"
 #include "core/node/consumer/initial_sync.h"
 #include "core/node/control/control_sides.h"
@@ -501,6 +502,19 @@ static bool is_passed_on(struct hm_node *node, const struct hm_request *request)
     return !knows || role;
 }
 
+static void list_down_services(struct listing *listing, struct hm_instances_reply *out)
+{
+    const struct hm_node *node = listing->node;
+    HM_AUTO_FREE const struct hm_name **names = hm_alloc(INSTANCES_MAX, sizeof *names);
+    struct hm_service_counts_tally tally = {.down = names, .down_max = INSTANCES_MAX};
+    hm_service_counts_tally(node->catalog, node->now + node->wall_offset, &tally);
+    out->down_count = (uint32_t)hm_min(tally.services_down, (uint64_t)INSTANCES_MAX);
+    out->down = hm_arena_alloc(&listing->arena, out->down_count, sizeof *out->down);
+    for (uint32_t i = 0; i < out->down_count; i++) {
+        out->down[i].name = *names[i];
+    }
+}
+
 static void list_services(struct listing *listing, struct hm_instances_reply *out)
 {
     const struct hm_node *node = listing->node;
@@ -508,7 +522,7 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
     size_t cursor = 0;
     const struct hm_name *name =
         only->size ? only : hm_catalog_next_service(node->catalog, &cursor);
-    while (name) {
+    while (name && !listing->query->down) {
         list_service(listing, name);
         name = only->size ? NULL : hm_catalog_next_service(node->catalog, &cursor);
     }
@@ -523,6 +537,8 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
             &listing->arena,
             "cannot list the services: the control plane has had no quorum since node %s started",
             node->config.name.text);
+    } else if (listing->query->down) {
+        list_down_services(listing, out);
     } else if (only->size && listing->count == 0) {
         out->status = HM_NOT_FOUND;
         out->reason = why_absent(listing, only);

@@ -77,7 +77,7 @@ static void put_config(struct hm_buf *out, const struct hm_host_state *state)
 
 static void put_consumer(struct hm_buf *out, const struct hm_consumer *consumer)
 {
-    hm_buf_printf(out, "%s at %s, with roles ", consumer->failed ? " has failed; it was" : " is",
+    hm_buf_printf(out, "%s at %s, with roles ", consumer->failed ? " is offline; it was" : " is",
                   HM_ADDR_TEXT(&consumer->addr));
     for (uint32_t i = 0; i < consumer->roles_count; i++) {
         hm_buf_printf(out, "%s%s", i ? "+" : "", consumer->roles[i].name.text);
@@ -87,7 +87,7 @@ static void put_consumer(struct hm_buf *out, const struct hm_consumer *consumer)
 static void put_host_address(struct hm_buf *out, const struct hm_host_address *place)
 {
     hm_buf_printf(out, " is at %s%s", HM_ADDR_TEXT(&place->addr),
-                  place->braked ? ", has failed, and is retained by the removal brake" : "");
+                  place->braked ? ", is offline, and is retained by the removal brake" : "");
 }
 
 /* Appends a record's value: a description for known messages, otherwise the printed message, the
@@ -252,6 +252,7 @@ void hm_show_event_text(const struct hm_event_hosts *hosts, const struct hm_mess
     case HM_MSG_member_changed:
     case HM_MSG_member_left:
     case HM_MSG_member_failed:
+    case HM_MSG_member_stopped:
         put_member(out, hm_event_member(body));
         break;
     case HM_MSG_member_started:

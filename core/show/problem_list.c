@@ -27,6 +27,7 @@ static const struct {
     [HM_PROBLEM_SERVICE_DEGRADED] = {"service_degraded", WARNING},
     [HM_PROBLEM_MODULE_WARNING] = {NULL, WARNING},
     [HM_PROBLEM_QUERY_FAILED] = {"query_failed", WARNING},
+    [HM_PROBLEM_NODE_STOPPED] = {"node_stopped", INFO},
     [HM_PROBLEM_OLDER_RELEASE] = {"older_release", INFO},
 };
 

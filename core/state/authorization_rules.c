@@ -130,7 +130,7 @@ static void retire_key(struct hm_state *state, struct hm_authorization authoriza
     hm_state_forget_consumer(state, &authorization, out);
     if (hm_id_fits(&id, &authorization.key.id)) {
         hm_state_keep_last_nginx(state, &authorization.name, out);
-        hm_state_remove_member(state, &id, HM_GOING_LEFT, out);
+        hm_state_remove_member(state, &id, HM_GOING_LEFT, false, out);
     }
 }
 

@@ -351,6 +351,8 @@ const struct hm_member *hm_event_member(const struct hm_message *body)
         return &body->member_left.member;
     case HM_MSG_member_failed:
         return &body->member_failed.member;
+    case HM_MSG_member_stopped:
+        return &body->member_stopped.member;
     default:
         return NULL;
     }

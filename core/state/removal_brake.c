@@ -170,7 +170,8 @@ static void release_host(struct hm_state *state, const struct hm_id *id, const s
 }
 
 static void remove_one(struct hm_state *state, const struct hm_shares *shares,
-                       const struct hm_id *id, uint64_t until_ms, struct hm_outcome *out)
+                       const struct hm_id *id, enum hm_going how, uint64_t until_ms,
+                       struct hm_outcome *out)
 {
     const struct hm_member *member = hm_members_find(&state->view.members, id);
     HM_LOCAL(hm_arena, arena);
@@ -184,7 +185,7 @@ static void remove_one(struct hm_state *state, const struct hm_shares *shares,
             &(struct hm_braked){.name = member->name, .addr = member->addr, .until_ms = until_ms},
             out);
     }
-    hm_state_remove_member(state, id, held ? HM_GOING_HELD : HM_GOING_FAILED, out);
+    hm_state_remove_member(state, id, how, held, out);
 }
 
 static bool is_gone(const struct hm_state *state, const struct hm_id *id,
@@ -270,7 +271,8 @@ void hm_decide_fail(struct hm_state *state, const struct hm_request_fail *reques
         shares = hm_shares_of(state);
     }
     for (uint32_t i = 0; i < request->nodes_count && out->events < FAIL_EVENTS_MAX; i++) {
-        remove_one(state, shares, &request->nodes[i].id, until_ms, out);
+        enum hm_going how = i < request->stopped ? HM_GOING_STOPPED : HM_GOING_FAILED;
+        remove_one(state, shares, &request->nodes[i].id, how, until_ms, out);
     }
     if (shares) {
         bring_back(state, shares, until_ms, out);

@@ -180,14 +180,15 @@ void hm_state_keep_last_nginx(struct hm_state *state, const struct hm_name *name
 /* ---- join_rules.c ---- */
 
 /* The reason for removing a member. The member's host config, consumer record, claims and
- * session are removed too. */
+ * session are removed too, but the config and the claims stay if the removal brake holds the
+ * member (`is_held`). */
 enum hm_going {
     HM_GOING_LEFT,
     HM_GOING_FAILED,
-    HM_GOING_HELD, /* the host failed, but the removal brake retains its config and claims */
+    HM_GOING_STOPPED, /* like HM_GOING_FAILED, but the member had announced a graceful stop */
 };
 void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum hm_going how,
-                            struct hm_outcome *out);
+                            bool is_held, struct hm_outcome *out);
 
 /* ---- removal_brake.c ---- */
 

@@ -154,7 +154,8 @@ uint64_t hm_view_reserved_until(const struct hm_view *view)
 bool hm_view_reports_members(enum hm_message_kind kind)
 {
     return (kind >= HM_MSG_member_joined && kind <= HM_MSG_epoch_raised) ||
-           kind == HM_MSG_member_started || kind == HM_MSG_user_event;
+           kind == HM_MSG_member_started || kind == HM_MSG_member_stopped ||
+           kind == HM_MSG_user_event;
 }
 
 static enum hm_status evolve_body(struct hm_view *view, const struct hm_event *event,
@@ -178,11 +179,9 @@ static enum hm_status evolve_body(struct hm_view *view, const struct hm_event *e
         return HM_OK;
     }
     case HM_MSG_member_left:
-        hm_members_remove(&view->members, &body->member_left.member.id);
-        view->total -= view->total > 0;
-        return HM_OK;
     case HM_MSG_member_failed:
-        hm_members_remove(&view->members, &body->member_failed.member.id);
+    case HM_MSG_member_stopped:
+        hm_members_remove(&view->members, &hm_event_member(body)->id);
         view->total -= view->total > 0;
         return HM_OK;
     case HM_MSG_epoch_raised:

@@ -25,12 +25,12 @@ groups:
           action: "Start or replace the control node; further failures may cause a loss of quorum"
       - alert: HivemindNodeFailed  # A failed node is removed from the Prometheus targets, so `up` cannot detect it
         expr: |
-          max by (job) (increase(hivemind_events_total{kind="member_failed"}[1h]))
+          max by (job) (sum by (job, instance) (increase(hivemind_events_total{kind=~"member_failed|member_stopped"}[1h])))
             > max by (job) (increase(hivemind_events_total{kind="member_joined"}[1h])) + 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A node failed within the last hour, and no node has joined since"
+          summary: "A node failed or was shut down within the last hour, and no node has joined since"
           action: "Run `hivemind events` to find the node, then start or replace it. Its services may have less redundancy"
       - alert: HivemindRemovalBrake
         expr: max by (job) (hivemind_removal_brake_hosts) > 0

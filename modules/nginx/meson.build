@@ -2,8 +2,9 @@
 deactivate_account = custom_target('deactivate_account', input: '../../ngx_hivemind/https/deactivate_account.sh',
   output: 'deactivate_account.h', capture: true, command: [embed_file, '@INPUT@'])
 module = {
-  'sources': [deactivate_account] + files('control_side.c', '../../ngx_hivemind/https/commands.c'),
+  'sources': [deactivate_account] + files('control_side.c', '../../ngx_hivemind/https/commands.c',
+    '../../ngx_hivemind/https/http_routes.c'),
   'dependencies': [jansson, sodium],
   'runs_in_node': false,
-  'exports': ['commands', 'control_hooks'],
+  'exports': ['commands', 'control_hooks', 'http_routes'],
 }

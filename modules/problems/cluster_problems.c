@@ -11,6 +11,7 @@
 
 #define NAMED_MAX      4u /* maximum number of instances or nodes listed in one problem */
 #define LOST_NAMES_MAX 1024u
+#define REBOOT_MS      600000u /* a node that was shut down gets this long to return */
 
 struct report {
     struct hm_problem_list list;
@@ -18,11 +19,17 @@ struct report {
     struct hm_name own; /* the surveyed node */
     const struct hm_failed_node *failed[HM_FAILED_NODES_MAX];
     size_t failed_count;
+    uint64_t now_ms; /* Unix milliseconds */
 };
 
 static bool contains_text(struct hm_bytes text, const char *part)
 {
     return text.size && memmem(text.data, text.size, part, strlen(part));
+}
+
+static const char *describe_outage(const struct hm_failed_node *node)
+{
+    return node->was_stopped ? "was shut down" : "failed";
 }
 
 /* ---- the surveyed node and the control plane ---- */
@@ -104,20 +111,30 @@ static bool is_nginx_of_failed_machine(const struct report *report, const struct
                        strcmp(name->text + (*node)->name.size, "-nginx") == 0) != NULL;
 }
 
+static void report_absent_node(struct report *report, const struct hm_failed_node *node)
+{
+    const char *name = node->name.text;
+    if (node->was_stopped && report->now_ms < node->time_ms + REBOOT_MS) {
+        hm_problem_list_add(&report->list, HM_PROBLEM_NODE_STOPPED, name, "node %s was shut down",
+                            name);
+        hm_problem_set_detail(&report->list, "it stopped gracefully at %s, and may be rebooting",
+                              HM_TIME_TEXT(node->time_ms));
+        return;
+    }
+    hm_problem_list_add(&report->list, HM_PROBLEM_NODE_FAILED, name, "node %s is down", name);
+    hm_problem_set_detail(&report->list,
+                          "it %s at %s. Start or replace the node. If it was retired, run "
+                          "`hivemind forget %s`",
+                          describe_outage(node), HM_TIME_TEXT(node->time_ms), name);
+    hm_problem_set_command(&report->list, NULL, "hivemind token create --like %s", name);
+}
+
 static void check_nodes(struct report *report)
 {
     const struct hm_members_reply *members = &report->survey->members;
     HM_EACH(report->failed, report->failed_count, node) {
-        const char *name = (*node)->name.text;
         if (!is_nginx_of_failed_machine(report, &(*node)->name)) {
-            hm_problem_list_add(&report->list, HM_PROBLEM_NODE_FAILED, name, "node %s is down",
-                                name);
-            hm_problem_set_detail(
-                &report->list,
-                "it failed at %s. Start or replace the node. If it was retired, run "
-                "`hivemind forget %s`",
-                HM_TIME_TEXT((*node)->time_ms), name);
-            hm_problem_set_command(&report->list, NULL, "hivemind token create --like %s", name);
+            report_absent_node(report, *node);
         }
     }
     HM_EACH(members->members, members->members_count, view) {
@@ -146,8 +163,8 @@ static void check_roles(struct report *report)
                         hm_name_is(&role->name, hooks->role))) {
                 hm_problem_list_add(&report->list, HM_PROBLEM_ROLE_DOWN, hooks->role,
                                     "no node with role %s is running", hooks->role);
-                hm_problem_set_detail(&report->list, "%s, because node %s failed", outage,
-                                      node->name.text);
+                hm_problem_set_detail(&report->list, "%s, because node %s %s", outage,
+                                      node->name.text, describe_outage(node));
                 hm_problem_set_command(&report->list, &node->name, "hivemind doctor");
                 break;
             }
@@ -218,8 +235,8 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
     hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
                         service->text);
     if (host) {
-        hm_problem_set_detail(&report->list, "its host %s failed at %s, and no instance is left",
-                              host->name.text, HM_TIME_TEXT(host->time_ms));
+        hm_problem_set_detail(&report->list, "its host %s %s at %s, and no instance is left",
+                              host->name.text, describe_outage(host), HM_TIME_TEXT(host->time_ms));
         hm_problem_set_command(&report->list, &host->name, "hivemind doctor");
     } else {
         hm_problem_set_detail(&report->list, "its last host failed");
@@ -297,7 +314,7 @@ static void check_modules(struct report *report)
 
 json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_ms)
 {
-    struct report report = {.survey = survey};
+    struct report report = {.survey = survey, .now_ms = now_ms};
     struct hm_bytes own = hm_cluster_survey_status_field(survey, "name");
     (void)!hm_name_set(&report.own, (const char *)own.data, own.size);
     report.failed_count = hm_node_history_find_failed(&survey->history, &survey->members,

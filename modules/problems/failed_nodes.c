@@ -116,11 +116,14 @@ static void apply_event(struct hm_node_history *history, const struct hm_event *
         node->index = 0;
         break;
     case HM_MSG_member_failed:
+    case HM_MSG_member_stopped:
+        node->was_stopped = body->kind == HM_MSG_member_stopped;
         record_roles(history, node, hm_event_member(body));
         node->index = event->index;
         node->time_ms = event->time_ms;
         break;
     case HM_MSG_lite_gone:
+        node->was_stopped = false;
         node->role_count = 0;
         node->index = body->lite_gone.expired ? event->index : 0;
         node->time_ms = event->time_ms;

@@ -1,4 +1,4 @@
-/* Requests to role nginx about certificates. Only its nodes can read the private keys. */
+/* Requests to role nginx about sites and certificates. Only its nodes can read the private keys. */
 #pragma once
 
 enum hm_nginx_request {
@@ -15,4 +15,6 @@ enum hm_nginx_request {
     HM_NGINX_REQUEST_SITES,  /* body as for SWITCH; returns the sites, one per line */
     HM_NGINX_REQUEST_SWITCH, /* "URL ZONE" selects the CA for a zone; "off ZONE" disables ACME */
     HM_NGINX_REQUEST_RENEW,  /* body: a site whose certificate the cluster obtains */
+    /* This request needs no privilege: */
+    HM_NGINX_REQUEST_SITE_RULES, /* returns the JSON of ngx_hivemind/site_list.h */
 };

@@ -52,7 +52,7 @@ enum hm_module_event_kind {
     HM_EVENT_MEMBER_JOINED,
     HM_EVENT_MEMBER_CHANGED, /* the address or roles changed, or the member restarted */
     HM_EVENT_MEMBER_LEFT,
-    HM_EVENT_MEMBER_FAILED,
+    HM_EVENT_MEMBER_FAILED,  /* also if the member was removed after a graceful stop */
     HM_EVENT_MEMBER_STARTED, /* a control node was started; `member` has only its id and name */
     HM_EVENT_EPOCH_RAISED,   /* the control plane was recovered */
     HM_EVENT_USER,           /* `hivemind emit NAME DATA` */

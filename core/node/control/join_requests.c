@@ -427,7 +427,8 @@ static void end_former_self(struct hm_node *node, const struct hm_member *joiner
     HM_LOCAL(hm_buf, body);
     struct hm_pending pending = {0};
     struct hm_node_ref former = {.id = holder->id};
-    hm_message_encode(&body, &HM_MSG(request_fail, .nodes = &former, .nodes_count = 1));
+    hm_message_encode(&body,
+                      &HM_MSG(request_fail, .nodes = &former, .nodes_count = 1, .stopped = 1));
     /* If this proposal is lost, the joiner is rejected because its name is taken, and retries. */
     (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
 }

@@ -3,6 +3,7 @@
 #include "core/node/control/member_removal.h"
 
 #include "core/base/hash.h"
+#include "core/base/memory.h"
 #include "core/node/control/member_removal_internal.h"
 #include "core/node/control/proposals.h"
 #include "core/node/failure_handling/failure_handling.h"
@@ -15,6 +16,9 @@
 
 #define BATCH_MAX    1024u
 #define CONTROLS_MAX 8u /* control nodes that probe a member with few observers */
+
+#define STOPS_MAX       4096u  /* further graceful stops are recorded as failures */
+#define STOP_REMOVAL_MS 60000u /* time for the removal after the grace period has ended */
 
 #define RELEASE_EVERY_MS  500u
 #define RESERVED_EVERY_MS 10000u
@@ -182,6 +186,15 @@ static bool may_have_stopped(struct hm_node *node, const struct hm_report *repor
                                     (uint16_t)((end - node->now + 999) / 1000));
 }
 
+/* Discards the target's graceful stop if the observer has seen a later boot. The log does not
+ * record every restart of a plain host. */
+static void forget_stop_before_restart(struct hm_node *node, const struct hm_report *report)
+{
+    struct hm_member_removal *removal = node->member_removal;
+    HM_FILTER(removal->stops, removal->stop_count, one,
+              !hm_id_equal(&one->id, &report->target) || one->boot >= report->incarnation >> 32);
+}
+
 void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message)
 {
@@ -207,7 +220,46 @@ void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *s
             &node->swim, node->now, &(struct hm_peer){.id = report.target},
             &HM_MSG(alive, .target = report.target, .incarnation = report.incarnation));
     }
+    forget_stop_before_restart(node, &report);
     hm_failure_decision_input(&node->member_removal->decision, node->now, &sender->peer, message);
+}
+
+void hm_member_removal_note_stop(struct hm_node *node, const struct hm_member_stops *stop)
+{
+    struct hm_member_removal *removal = node->member_removal;
+    HM_FILTER(removal->stops, removal->stop_count, one,
+              node->now < one->until && !hm_id_equal(&one->id, &stop->target));
+    if (removal->stop_count < STOPS_MAX) {
+        HM_APPEND(removal->stops, removal->stop_count) = (struct hm_announced_stop){
+            .id = stop->target,
+            .boot = stop->incarnation >> 32,
+            .until = node->now + stop->grace_s * 1000u + STOP_REMOVAL_MS};
+    }
+}
+
+/* Returns true if the member has announced a graceful stop, and has not restarted since. */
+static bool has_stopped(const struct hm_node *node, const struct hm_id *id)
+{
+    const struct hm_member_removal *removal = node->member_removal;
+    const struct hm_member *member = hm_members_find(&node->view->members, id);
+    const struct hm_announced_stop *stop =
+        HM_FIND(removal->stops, removal->stop_count, one, hm_id_equal(&one->id, id));
+    return member && stop && node->now < stop->until && stop->boot >= member->boot;
+}
+
+/* Moves the members that stopped gracefully to the start of the list, and returns their number. */
+static uint32_t move_stopped_first(const struct hm_node *node, struct hm_node_ref *gone,
+                                   uint32_t count)
+{
+    uint32_t stopped = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        struct hm_node_ref member = gone[i];
+        if (has_stopped(node, &member.id)) {
+            gone[i] = gone[stopped];
+            gone[stopped++] = member;
+        }
+    }
+    return stopped;
 }
 
 /* Sends the engine's queries to the observers, and proposes the removals that the engine has
@@ -228,8 +280,10 @@ static void pump_failures(struct hm_node *node)
     }
     HM_LOCAL(hm_buf, body);
     struct hm_pending pending = {0};
-    hm_message_encode(&body, &HM_MSG(request_fail, .nodes = gone, .nodes_count = count,
-                                     .brake_ms = (uint32_t)node->config.removal_brake_ms));
+    uint32_t stopped = move_stopped_first(node, gone, count);
+    hm_message_encode(&body,
+                      &HM_MSG(request_fail, .nodes = gone, .nodes_count = count, .stopped = stopped,
+                              .brake_ms = (uint32_t)node->config.removal_brake_ms));
     /* If the proposal is lost, observers report the failures again. */
     (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
 }
@@ -298,6 +352,7 @@ static hm_ms failures_deadline(const struct hm_node *node)
 static void free_failures(struct hm_node *node)
 {
     hm_failure_decision_fini(&node->member_removal->decision);
+    hm_free(node->member_removal->stops);
 }
 
 void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id)

@@ -18,6 +18,10 @@ void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *s
  * address for a member, and the host would then report that member as failed. */
 uint64_t hm_member_removal_mark_of(uint64_t joined, const struct hm_addr *probed);
 
+/* On a control node, records that a member has announced a graceful stop. If the member is removed
+ * before it restarts, the event is `member_stopped` instead of `member_failed`. */
+void hm_member_removal_note_stop(struct hm_node *node, const struct hm_member_stops *stop);
+
 /* Discards the failure reports about the member `id`. */
 void hm_member_removal_forget_member(struct hm_node *node, const struct hm_id *id);
 /* Discards all failure reports, because this node is no longer the leader. */

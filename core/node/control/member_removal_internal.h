@@ -3,6 +3,14 @@
 
 #include "core/node/control/member_removal.h"
 
+/* A graceful stop that a member has announced. The failure detector discards that knowledge when
+ * the member's machine stops responding, which happens before the removal. */
+struct hm_announced_stop {
+    struct hm_id id;
+    uint64_t boot; /* the boot that has ended */
+    hm_ms until;   /* a later removal is not the result of this stop */
+};
+
 struct hm_member_removal {
     struct hm_failure_decision decision; /* the decision engine; used only on the leader */
     hm_ms started_at;                    /* when this process started */
@@ -10,4 +18,6 @@ struct hm_member_removal {
     hm_ms release_at;
     /* When to check next whether the reservation of a virtual host has expired. */
     hm_ms reserved_at;
+    struct hm_announced_stop *stops; /* at most one for each member */
+    size_t stop_count;
 };

@@ -18,7 +18,8 @@ static const struct hm_member *member_gone(const struct hm_event *event, struct 
 {
     struct hm_reader in = hm_reader_of(event->body);
     uint64_t kind = hm_get_varint(&in);
-    bool removes = kind == HM_MSG_member_failed || kind == HM_MSG_member_left;
+    bool removes =
+        kind == HM_MSG_member_failed || kind == HM_MSG_member_stopped || kind == HM_MSG_member_left;
     hm_arena_clear(arena);
     return (removes || kind == HM_MSG_epoch_raised) &&
                    hm_message_decode_first(event->body, arena, body) == HM_OK && removes

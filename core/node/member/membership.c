@@ -44,11 +44,13 @@ void hm_membership_on_came(struct hm_node *node, const struct hm_member *member,
 }
 
 void hm_membership_on_went(struct hm_node *node, const struct hm_id *id, const struct hm_name *name,
-                           bool failed)
+                           enum hm_message_kind kind)
 {
+    const char *event = kind == HM_MSG_member_left      ? "member left"
+                        : kind == HM_MSG_member_stopped ? "member stopped"
+                                                        : "member failed";
     bool knew = node->is_control || hm_partial_view_holds(&node->slice, id) || node->consumes;
-    hm_io_queue_log(node, knew ? HM_LOG_INFO : HM_LOG_DEBUG,
-                    failed ? "member failed" : "member left", "name=%s", name->text);
+    hm_io_queue_log(node, knew ? HM_LOG_INFO : HM_LOG_DEBUG, event, "name=%s", name->text);
     if (!hm_id_equal(id, &node->id)) {
         hm_known_members_remove(node, id);
     } else if (node->phase == HM_PHASE_MEMBER || node->phase == HM_PHASE_ADOPTING) {
@@ -367,9 +369,12 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sen
     if (node->control.raft) {
         hm_swim_attend(&node->swim, node->now, &target);
     }
-    (void)hm_swim_input(
+    enum hm_status status = hm_swim_input(
         &node->swim, node->now, &target,
         &HM_MSG(stopping, .incarnation = stops->incarnation, .grace_s = stops->grace_s));
+    if (status == HM_OK && member && node->control.raft) {
+        hm_member_removal_note_stop(node, stops);
+    }
     if (is_news && !is_passed_on) {
         pass_on_stopping(node, &reported);
     }

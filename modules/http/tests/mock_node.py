@@ -40,6 +40,7 @@ class Mock(http.server.ThreadingHTTPServer):
                        "configured_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
         self.verdict = ("OK", "healthy")
         self.vhosts = {}
+        self.plugin_lists = {}  # path: response. A missing path returns 404, as without the plugin.
         self.problems = []
         self.checks = []  # what the failing ones found
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -95,6 +96,14 @@ class Mock(http.server.ThreadingHTTPServer):
                         f"hivemind token create --like {name}")
         self.happen("member_failed", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s)
 
+    def shut_down(self, name, ago_s=0.0):
+        """The member is removed after a graceful stop."""
+        gone = next(m for m in self.members if m["name"] == name)
+        self.members.remove(gone)
+        self.services = [one for one in self.services if one["host"] != name]
+        self.report("node_stopped", "info", name, f"node {name} was shut down")
+        self.happen("member_stopped", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s)
+
     def report(self, kind, severity, subject, title, detail="", command=""):
         """Adds an entry to GET /problems. tests/system/node/test_problems.py tests which entries a real node returns."""
         self.problems.append({"kind": kind, "severity": severity, "subject": subject, "title": title, "detail": detail,
@@ -131,13 +140,13 @@ class Mock(http.server.ThreadingHTTPServer):
             return self.holder(path.removeprefix("/dns/why/"))
         if path == "/status":
             return {"status": self.verdict[0], "summary": self.verdict[1],
-                    "details": {"name": "control-1", "release": "0.5.0", "epoch": "1",
+                    "details": {"name": "control-1", "release": "1.0.0", "epoch": "1",
                               "index": str(len(self.events)), "members": str(len(self.members))}}
         if path == "/events":
             first = max(1, int(query.get("from", 0)))
             page = self.events[first - 1:first - 1 + int(query["max"])]
             return {"events": page, "next": first + len(page)}
-        return None
+        return self.plugin_lists.get(path)
 
 
 class Answer(http.server.BaseHTTPRequestHandler):

@@ -571,6 +571,8 @@ def test_document():
         names = [operation["operationId"] for path in described["paths"].values() for operation in path.values()]
         assert len(set(names)) == len(names), names
         for example, answer in order:
+            if "$URL/nginx/" in example:  # needs nginx: see test_site_list in tests/system/nginx/test_site_settings.py
+                continue
             if example.startswith("-X DELETE $URL/services/web"):
                 node.ask("announce", "web", "8080")
             done = subprocess.run(["bash", "-c", f"curl -sS -H 'Authorization: Bearer {ADMIN}' {example}"], text=True,

@@ -60,9 +60,34 @@ def company(node):
         node.vhosts[vhost] = service
 
 
+def make_site(site, service, routes=(), redirect="", allowlists=()):
+    return {"site": site, "service": service, "redirect": redirect, "allowlists": list(allowlists),
+            "routes": [{"prefix": prefix, "service": target} for prefix, target in routes]}
+
+
+def make_certificate(site, days, state="served", fix=""):
+    ends = int(time.time() + (days + 0.5) * 86400)
+    return {"site": site, "issuer": "Corp CA", "until": time.strftime("%Y-%m-%d", time.gmtime(ends)), "state": state, "fix": fix,
+            "ends": ends}
+
+
+def company_with_sites(node):
+    company(node)
+    for member in node.members:
+        if member["name"].startswith("postgres"):
+            member["roles"].append("vip")
+    node.plugin_lists = {
+        "/nginx/sites": {"omitted": 0, "sites": [
+            make_site("api.corp.internal", "api", allowlists=["10.0.0.0/8"]),
+            make_site("shop.corp.internal", "web", routes=[("/api", "api"), ("/search", "search")]),
+            make_site("www.shop.corp.internal", "web", redirect="shop.corp.internal")]},
+        "/nginx/certificates": [make_certificate("*.corp.internal", 61), make_certificate("www.shop.corp.internal", 47)],
+        "/vip": [{"address": "10.0.2.100", "service": "postgres", "host": "postgres-1"}]}
+
+
 def night(node):
     """What wakes an operator."""
-    company(node)
+    company_with_sites(node)
     node.happen("user_event", "api-1", "deploy: api v412", 1500, name="deploy", data="api v412")
     node.change("worker", "worker-2", False, "draining", "passing", 1200)
     node.change("web", "web-3", False, "failing its health check", "failing", 420)
@@ -144,6 +169,69 @@ def test_an_operator_at_night(node, browser):
     browser.until("document.querySelector('details[open]')?.innerText.includes('10.0.1.13:8080')")
     browser.run("location.hash = 'member=redis-1'")
     browser.until("$('member').innerText.includes('Failed')")
+
+
+def read_table(browser, name):
+    return browser.run(f"[...$('{name}-list').rows].map(row => [...row.cells].map(cell => cell.innerText))")
+
+
+@with_page(company_with_sites)
+def test_sites_and_vips(node, browser):
+    browser.until("$('sites')?.hidden === false && !$('vips').hidden", 10)
+    wildcard, own = (one["until"] for one in node.plugin_lists["/nginx/certificates"])
+    assert read_table(browser, "sites") == [
+        ["api.corp.internal", "api", "–", "–", "10.0.0.0/8", f"{wildcard} (in 61 days)"],
+        ["shop.corp.internal", "web", "/api → api\n/search → search", "–", "any client", f"{wildcard} (in 61 days)"],
+        ["www.shop.corp.internal", "web", "–", "shop.corp.internal", "any client", f"{own} (in 47 days)"]]
+    assert read_table(browser, "vips") == [["10.0.2.100", "postgres", "postgres-1"]]
+
+    markup = "<img src=x onerror=alert(1)>"
+    node.plugin_lists["/nginx/sites"]["sites"] += [make_site(markup, markup, [(markup, markup)], markup, [markup, ""]),
+                                                   make_site("a.b." + 60 * "c" + ".corp.internal", "web")]
+    node.plugin_lists["/nginx/certificates"][1] = make_certificate("www.shop.corp.internal", -3, "has expired", "hivemind https add")
+    node.plugin_lists["/vip"][0]["host"] = ""
+    node.happen("user_event", "web-1", "deploy")
+    browser.until("$('vips').innerText.includes('no holder') && $('sites-count').innerText == '5'")
+    rows = read_table(browser, "sites")
+    assert rows[0][0] == "www.shop.corp.internal" and rows[0][5].startswith("expired"), "the problem is listed first"
+    assert rows[1][4] == f"{markup}\nand no client" and browser.run("document.querySelectorAll('main img').length") == 0, rows
+    assert rows[2][5] == "none", "a wildcard certificate covers only one label"
+    for width in (360, 800, 1280):
+        browser.resize(width, 800)
+        browser.until(f"document.documentElement.scrollWidth <= {width}", 10)
+    browser.run("$('find').value = '/search'; $('find').dispatchEvent(new Event('input'))")
+    assert browser.text("#sites-count") == "1 of 5" and browser.run("$('vips').hidden")
+
+
+@with_page(company_with_sites)
+def test_plugin_is_not_installed(node, browser):
+    """Other members have the role vip, but the node that serves the page lacks the module."""
+    browser.until("$('vips')?.hidden === false", 10)
+    del node.plugin_lists["/vip"]
+    node.happen("user_event", "web-1", "deploy")
+    browser.until("$('vips').hidden")
+    assert browser.text("#verdict").startswith("Healthy") and not browser.run("$('sites').hidden"), browser.text("main")
+
+
+@with_page(company)
+def test_last_15_events(node, browser):
+    browser.until(READY)
+    rows = "document.querySelectorAll('#timeline time').length"
+    assert browser.run(rows) == 15, browser.run(rows)
+    assert "shop.corp.internal" in browser.text("#timeline li:not(.day)"), "the newest event is first"
+    browser.run("$('events-more').click()")
+    assert browser.run(rows) == len(node.events) and browser.run("$('events-more').hidden")
+
+
+@with_page(company)
+def test_reboot_is_not_a_failure(node, browser):
+    browser.until("$('link').innerText == 'live'")
+    node.shut_down("web-2")
+    browser.until("$('timeline').innerText.includes('web-2 was shut down') && $('legend').innerText.includes('1 stopped')", 10)
+    browser.run("location.hash = 'service=web&member=web-2'")
+    browser.until("$('member').innerText.includes('Shut down') && document.querySelector('details[open]')?.innerText.includes('stopped')")
+    assert browser.run("document.querySelectorAll('main .bad, main .doubt').length") == 0
+    assert browser.text("#verdict").startswith("Healthy") and "failed" not in browser.text("main").lower(), browser.text("main")
 
 
 def three(node):
@@ -386,10 +474,10 @@ def take_picture(file):
     with Mock() as node:
         night(node)
         browser = the_browser()
-        browser.resize(1280, 800)
+        browser.resize(1360, 1000)
         browser.open(node.url)
         browser.until(READY)
-        browser.until("$('link').innerText == 'live' && $('problems').innerText.includes('503')")
+        browser.until("$('link').innerText == 'live' && $('problems').innerText.includes('503') && !$('sites').hidden")
         browser.screenshot(file)
 
 

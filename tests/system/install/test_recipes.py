@@ -428,7 +428,7 @@ def test_container():
         two.reboot()
         until("it is back", lambda: is_answered(two, "shop.home.arpa"))
         events = one.run("podman exec hivemind hivemind events").stdout
-        assert events.count("member_joined") == 2 and "member_failed" not in events, events
+        assert events.count("member_joined") == 2 and not re.search("member_(failed|stopped)", events), events
         recipe.run(two)
         until("it has ended", lambda: two.run("systemctl is-active hivemind", check=False).stdout == "inactive\n")
         assert " m2 " not in one.run("podman exec hivemind hivemind members --all").stdout
@@ -508,7 +508,7 @@ def test_cluster_key():
         tokens = one.run("hivemind token list").stdout
         assert {line.split()[1] for line in tokens.splitlines()[1:]} == {"revoked"}, tokens
         events = one.run("hivemind events").stdout
-        assert "member_failed" not in events, events
+        assert not re.search("member_(failed|stopped)", events), events
         for host in hosts:
             assert host.read("/etc/hivemind/cluster.key") == one.read("/etc/hivemind/cluster.key") != old
         three.write("/etc/hivemind/cluster.key", old)

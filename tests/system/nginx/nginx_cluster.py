@@ -402,14 +402,17 @@ def test_restart(nginx, cluster, ports):
     def said(text):
         return text in cluster.log()[before:]
 
+    def is_removed():
+        return said('member failed" name=test-nginx') or said('member stopped" name=test-nginx')
+
     nginx.stop()
-    until("its end is noticed", lambda: said("member stopping") or said('member failed" name=test-nginx'))
+    until("its end is noticed", lambda: said("member stopping") or is_removed())
     nginx.start()
     follows(nginx, cluster, ports[1])
     follows(nginx, cluster, ports[0])
-    assert said("member stopping") and not said('member failed" name=test-nginx'), cluster.log()[before:]
+    assert said("member stopping") and not is_removed(), cluster.log()[before:]
     nginx.stop()
-    until("it is no member any more", lambda: said('member failed" name=test-nginx'), 12)
+    until("it is no member any more", lambda: said('member stopped" name=test-nginx'), 12)
     nginx.start()
     follows(nginx, cluster, ports[1])
     follows(nginx, cluster, ports[0])
@@ -425,7 +428,8 @@ def test_slow_disk(nginx, cluster, ports):
     nginx.inside = ["env", f"LD_PRELOAD={CLOCK_LIBRARY}", f"HIVEMIND_SYNC={nginx.dir}/seconds"]
     nginx.start()
     until("the file is written", table.exists)
-    assert 'member failed" name=test-nginx' not in cluster.log()[before:], cluster.log()[before:]
+    for removal in "failed", "stopped":
+        assert f'member {removal}" name=test-nginx' not in cluster.log()[before:], cluster.log()[before:]
     nginx.stop()
     nginx.inside = []
     nginx.start()

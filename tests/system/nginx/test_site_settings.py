@@ -2,6 +2,7 @@
 
 import contextlib
 import http.server
+import json
 import os
 import re
 import signal
@@ -11,6 +12,7 @@ import tempfile
 import textwrap
 import threading
 import time
+import urllib.request
 from pathlib import Path
 
 import cluster as system
@@ -338,6 +340,39 @@ def test_login_and_local_files():
             proxy.stop()
         done = sites.control.ask("token create", "--like", "h0")
         assert done.returncode == 0 and all(item in done.stderr for item in items) and f"{first.dir}/stream.conf" in done.stderr, done
+
+
+def test_site_list():
+    """GET /nginx/sites and /nginx/certificates, which the web UI displays, return what the API reference shows."""
+    with Sites() as sites:
+        host, cluster = sites.hosts[0], sites.control.cluster
+        port, api = free_ports(2)
+        node = cluster.add("ui", port, "http", f"join: ['127.0.0.1:{sites.control.port}']\nhttp: {{listen: '127.0.0.1:{api}'}}\n").start()
+        until("the API is ready", node.is_healthy)
+        reference = hivemind("http", "document").stdout
+        examples = {name: json.loads(text) for name, text in re.findall(r"\$URL/nginx/(\w+)\n    (.*)", reference)}
+
+        def get(name):
+            with urllib.request.urlopen(f"http://127.0.0.1:{api}/nginx/{name}", timeout=30) as reply:
+                return json.load(reply)
+
+        assert get("sites") == {"sites": [], "omitted": 0} and get("certificates") == []
+        announce(host, "shop", 8080, "--vhost", SHOP, "--route", "/api=api", "--allow-from", "10.0.0.0/8")
+        assert get("sites") == examples["sites"], get("sites")
+        assert "still restricted" in announce(host, "shop", 8080, "--vhost", SHOP, "--redirect", WIKI, code=1)
+        shop, wiki = get("sites")["sites"]
+        assert (shop["routes"], shop["allowlists"]) == ([], ["10.0.0.0/8"]), "nginx retains the allowlist until --public"
+        assert (wiki["site"], wiki["service"], wiki["redirect"]) == (WIKI, "shop", SHOP), wiki
+
+        pem = cluster.dir / "shop.pem"
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "30",
+                        "-subj", f"/CN={SHOP}", "-addext", f"subjectAltName=DNS:{SHOP}", "-keyout", pem, "-out", pem],
+                       check=True, stderr=subprocess.DEVNULL)
+        until("the certificate is added", lambda: sites.control.ask("https add", pem).returncode == 0)
+        until("the certificate is listed", lambda: get("certificates"))
+        [certificate] = get("certificates")
+        assert certificate.keys() == examples["certificates"][0].keys() and certificate["site"] == SHOP, certificate
+        assert round((certificate["ends"] - time.time()) / 86400) == 30, certificate
 
 
 if __name__ == "__main__":

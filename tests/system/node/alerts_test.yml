@@ -54,7 +54,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: hivemind}
             exp_annotations:
-              summary: "A node failed within the last hour, and no node has joined since"
+              summary: "A node failed or was shut down within the last hour, and no node has joined since"
               action: "Run `hivemind events` to find the node, then start or replace it. Its services may have less redundancy"
       - alertname: HivemindRemovalBrake
         eval_time: 10m

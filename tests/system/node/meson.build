@@ -1,5 +1,6 @@
 system_tests += [
   {'name': 'addresses', 'script': files('test_addresses.py')},
+  {'name': 'alerts', 'script': files('test_alerts.py')},
   {'name': 'backup', 'script': files('test_backup.py'), 'priority': 1},
   {'name': 'removal_brake', 'script': files('test_removal_brake.py')},
   {'name': 'cluster', 'script': files('test_cluster.py')},

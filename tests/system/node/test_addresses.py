@@ -175,7 +175,7 @@ def has_all(control, members):
 
 def is_whole(control, members):
     """The same, and nobody was removed on the way."""
-    return has_all(control, members) and "member_failed" not in control.ask("events").stdout
+    return has_all(control, members) and not re.search("member_(failed|stopped)", control.ask("events").stdout)
 
 
 def test_the_control_plane_moves():

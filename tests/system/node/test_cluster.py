@@ -452,7 +452,7 @@ def test_a_restart_grace_of_its_own():
         host.file.write_text("restart_grace: 1s\n" + host.text)
         host.start()
         until("it is back", host.is_healthy)
-        assert "member_failed" not in nodes["c1"].ask("events").stdout
+        assert not re.search("member_(failed|stopped)", nodes["c1"].ask("events").stdout)
         start = time.monotonic()
         assert host.stop() == 0
         until("it is removed", lambda: nodes["c1"].members() == CONTROLS)
@@ -485,7 +485,7 @@ def test_moved():
         until("and is well", voter.is_healthy)
         kinds = [line.split()[2] for line in nodes["c1"].ask("events").stdout.splitlines()]
         assert kinds.count("member_joined") == 4 and kinds.count("member_changed") == 2, kinds
-        assert "member_failed" not in kinds, kinds
+        assert "member_failed" not in kinds and "member_stopped" not in kinds, kinds
 
 
 def test_a_copied_control_node():

@@ -1,6 +1,7 @@
 """The status of the control plane, as operators see it, with real processes."""
 
 import json
+import re
 import signal
 import socket
 import time
@@ -68,7 +69,7 @@ def test_a_planned_stop_while_the_control_plane_is_restarted():
             for host in hosts[:2]:
                 host.start()
                 until("it is back", host.is_healthy)
-        assert "member_failed" not in nodes[0].ask("events").stdout
+        assert not re.search("member_(failed|stopped)", nodes[0].ask("events").stdout)
         hosts[2].kill()  # this one announces nothing, and has been heard since the restart
         until("it is removed long before 30 s", lambda: "h2" not in nodes[0].members(), 10)
 
