@@ -97,6 +97,7 @@ nav:
       - Metrics: reference/metrics.md
       - Doctor checks: reference/doctor.md
       - Limits: reference/limits.md
+      - Compatibility promise: reference/compatibility.md
   - Explanation:
       - Architecture: explanation/architecture.md
       - Consistency and quorum: explanation/consistency.md
