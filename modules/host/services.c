@@ -10,13 +10,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define VHOSTS_MAX                                                                         \
-/* Maximum number of virtual hosts of all services together: the most that one request may \
- * claim. */
-4096u
-#define BYTES_MAX                                                                   \
-    (900u << 10) /* maximum size of all services in one write, whose limit is 1 MiB \
-                  */
+/* Maximum number of virtual hosts of all services together: the most that one request may claim. */
+#define VHOSTS_MAX 4096u
+/* Maximum size of all services in one write, whose limit is 1 MiB. */
+#define BYTES_MAX (900u << 10)
 
     static struct hm_bytes
     lower_copy(struct hm_bytes text)
