@@ -128,7 +128,7 @@ def test_certificates(hivemind, nginx, cluster, ports):
     text = (nginx.dir / "conf").read_text()
     cluster.publish(f"web {ports[0]} shop.example wiki {ports[1]} a.wiki.example")
     other.values["join"] = nginx.values["join"]
-    for one, name in zip(both, ("test-nginx", "other-nginx")):
+    for one, name in zip(both, ("test-nginx", "second-nginx")):
         one.values["https"], = free_ports(1)
         config = CONFIG.replace("test-nginx", name).replace("worker_connections 512", "worker_connections 50000")  # a start takes time
         one.write("user daemon;\n" + config.rstrip()[:-1] + SERVERS + "}\n")
@@ -207,7 +207,7 @@ def test_certificates(hivemind, nginx, cluster, ports):
     until("its key, too", lambda: secret not in kept(other).read_bytes())
     other.stop()
     other.values["join"] = "127.0.0.1:1"
-    other.write("user daemon;\n" + CONFIG.replace("test-nginx", "other-nginx").rstrip()[:-1] + SERVERS + "}\n")
+    other.write("user daemon;\n" + CONFIG.replace("test-nginx", "second-nginx").rstrip()[:-1] + SERVERS + "}\n")
     other.start()
     expect(visit(other, "a.wiki.example"), str(ports[1]), "the last ones, before it has heard of the cluster")
     other.stop()
