@@ -30,11 +30,13 @@ def test_many_gips_and_long_offers():
         node, puppet, others = found_dc(cluster), admit_puppet(cluster, "dc"), [f"n{i}" for i in range(49)]
         for i in range(255):
             puppet.do(WRITE, "dc.gips", f"g{i}.home.arpa", "gone")
-        gips = [("g9.home.arpa", "203.0.113.9")] + [(f"g1{i:0220}", "203.0.113.1") for i in range(255)]
-        for other in others:
-            puppet.do(WRITE, "dc.state", f"offers {other}", offers(other, gips=gips))
-        before = cpu_seconds(node)
+        # The list comes first, because the node deletes the offers of data centers that are not on the list.
         puppet.do(WRITE, "dc.state", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
+        unused = [(f"g1{i:0220}", "203.0.113.1") for i in range(255)]
+        for other in others[:-1]:
+            puppet.do(WRITE, "dc.state", f"offers {other}", offers(other, gips=unused))
+        before = cpu_seconds(node)
+        puppet.do(WRITE, "dc.state", f"offers {others[-1]}", offers(others[-1], gips=[("g9.home.arpa", "203.0.113.9"), *unused]))
         done(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
         until("an offer is used", lambda: "203.0.113.9" in answer(node, "g9.home.arpa"), 60)
         assert cpu_seconds(node) - before < 2
