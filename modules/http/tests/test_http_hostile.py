@@ -226,6 +226,8 @@ def test_stop_and_reload_while_queried():
         stream.close()
         for client in waiting:
             assert b'"name":"now"' in client.makefile("rb").read()
+        # The node notices the closed stream at its next heartbeat, which can take as long as the posts wait.
+        until("the earlier connections are closed", lambda: node.facts()["http.connections"] == "0")
         first.signal(signal.SIGSTOP)
         posts = [stack.enter_context(connect(port, request(POST, SIZE, body=WEB))) for _ in range(20)]
         until("they wait", lambda: int(node.facts()["http.connections"]) == 20)
