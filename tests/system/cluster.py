@@ -27,7 +27,8 @@ BACKS_OFF = "HIVEMIND_BACK_OFF" in os.environ  # not in benches, which measure t
 BUILD = pathlib.Path(os.environ.get("HIVEMIND_BUILD", "build")).resolve()
 HIVEMIND = BUILD / "bin" / "hivemind"
 # With so many modules the leak sanitizer of gcc 12 misreads how glibc lays out their thread-local data, and crashes.
-ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "ASAN_OPTIONS": "intercept_tls_get_addr=0",
+# The workaround is in LSAN_OPTIONS so that it still applies when a test sets ASAN_OPTIONS.
+ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "LSAN_OPTIONS": "intercept_tls_get_addr=0",
                "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "LC_ALL": "C"}
 
 
