@@ -27,10 +27,9 @@
 #define PORTS_PER_PROBE 10u   /* open ports that are checked again in each PROBE_MS */
 
 #define LISTED_MAX 1024u /* maximum number of services and problems in a `containers` message */
-#define CONTAINER_SERVICES_MAX                                                             \
-/* Maximum total size of the services, in the units of size_of; below the limit of a host, \
+/* Maximum total size of the services, in the units of size_of; below the limit of a host,
  * which has other services too. */
-880u
+#define CONTAINER_SERVICES_MAX 880u
 
 /* `since` includes the last second, because the engine may build the list before it subscribes
  * to events. */
