@@ -174,7 +174,7 @@ def test_a_busy_node_is_queried_again():
             statuses = [18, 18, 4]  # busy, busy, not found
             with node.accept()[0] as client:
                 while asked := client.recv(4096)[4:]:
-                    is_list = 122 in asked[-3:]  # the number of the question, before its body
+                    is_list = 122 in asked[-4:]  # role_call ends with the request number, the body and the source
                     text = bytes([statuses.pop(0)]) + b"\2so\0\0" if is_list else b"\0\0\0\2[]"
                     client.sendall(bytes([len(text) + 3, 0, 0, 0, 80, len(text) + 1, asked[3]]) + text)
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
