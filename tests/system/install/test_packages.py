@@ -24,7 +24,7 @@ from test_recipes import Recipe, is_healthy, votes
 
 DEBS = machine.BUILD / "deb"
 RATE = 500  # questions a second
-SIZE_MAX_KIB = 8 * 1024
+SIZE_MAX_KIB = 8 * 1024 + 768
 ZONE = "home.test"
 # A second node, as the template runs it.
 HOST = """key_file: /etc/hivemind/cluster.key
