@@ -26,6 +26,7 @@ layout = [
   'bin/hivemind=core/cli/hivemind',
   'bin/hivemind-lite=core/lite/hivemind-lite',
   'modules/dns.so=dns_processor/dns.so',
+  'modules/dns.control.so=dns_processor/dns.control.so',
   'nginx/ngx_hivemind.so=ngx_hivemind/ngx_hivemind.so',
   'nginx/ngx_stream_hivemind.so=ngx_hivemind/ngx_stream_hivemind.so',
 ]
@@ -69,7 +70,7 @@ if get_option('tests') or get_option('fuzz')
 endif
 
 # `./build.sh` builds the product: everything that is installed, without tests. The demo needs fewer targets.
-demo = [hivemind, modules_so, dns_so]
+demo = [hivemind, modules_so, dns_so, dns_control_so]
 if nginx_module
   demo += ngx_hivemind
 endif

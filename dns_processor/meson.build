@@ -160,3 +160,7 @@ dns_so = shared_module('dns',
   link_args: module_link, link_whole: [dns_filters_lib, dns_role_lib], link_with: dns_lib, dependencies: module_headers + dns_deps + [jansson, resolv],
   include_directories: public_headers, install: true,
   install_dir: modules_dir)
+
+# Control nodes load this file instead of dns.so, and so do not need the libraries of the server.
+dns_control_so = shared_module('dns.control', objects: dns_role_lib.extract_objects('role/control_side.c'),
+  name_prefix: '', link_args: control_side_link, dependencies: jansson, install: true, install_dir: modules_dir)

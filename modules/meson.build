@@ -48,6 +48,7 @@ foreach dep : module_deps
 endforeach
 # A module's references bind to its own definitions, even if the program has a symbol of the same name.
 module_link = ['-Wl,-Bsymbolic']
+control_side_link = module_link + ['-Wl,--as-needed']
 threads = dependency('threads')
 embed_file = find_program('embed.py')
 subdir('problems')
@@ -57,11 +58,15 @@ subdir('problems')
 #   sources           its source files, from files()
 #   dependencies      external libraries (optional)
 #   exports           what it defines besides hm_NAME_module; 'commands' exports hm_NAME_commands as hm_commands (optional)
+#   control_side      the source file that defines hm_NAME_control_hooks (default: control_side.c)
 #   runs_in_node      false if it is neither a role nor a middleware, and so has no hm_NAME_module (optional)
 #   static_link_args  the external libraries that the static program needs for it (optional)
 #
 # Each module becomes the shared object build/modules/NAME.so, and an archive for the programs that link it instead
 # (the static program, the simulator and unit tests; see modules.h).
+#
+# A module that exports control_hooks also becomes NAME.control.so, which every control node loads. The linker takes
+# only the objects and libraries that the hooks need, so keep the control side in source files of its own.
 modules_so = []
 module_sources = {}
 module_libs = {}
@@ -81,6 +86,12 @@ foreach module_name : selected_modules
   archive = static_library('hm_module_' + module_name, module['sources'], dependencies: module_headers + external_deps)
   modules_so += shared_module(module_name, name_prefix: '', link_whole: archive, link_args: module_link + export_args,
     dependencies: external_deps, install: true, install_dir: modules_dir)
+  if 'control_hooks' in module.get('exports', [])
+    modules_so += shared_module(module_name + '.control', module_name / module.get('control_side', 'control_side.c'),
+      name_prefix: '', link_with: archive,
+      link_args: control_side_link + ['-Wl,--defsym=hm_control_hooks=hm_@0@_control_hooks'.format(module_name)],
+      dependencies: module_headers + external_deps, install: true, install_dir: modules_dir)
+  endif
   module_sources += {module_name: module['sources']}
   module_libs += {module_name: archive}
   module_dependency += {module_name: declare_dependency(link_with: archive, dependencies: module_deps + external_deps)}
@@ -100,6 +111,6 @@ modules = declare_dependency(dependencies: essential_dependencies + [node])
 meson.add_postconf_script('sh', '-c', '''
   cd "$MESON_BUILD_ROOT/modules" || exit 1
   for file in *.so; do
-    case " $* " in *" ${file%.so} "*) ;; *) [ -L "$file" ] || rm -f "$file" ;; esac
+    case " $* " in *" ${file%%.*} "*) ;; *) [ -L "$file" ] || rm -f "$file" ;; esac
   done
 ''', 'prune', selected_modules)

@@ -12,12 +12,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SUFFIX ".so"
+#define SUFFIX         ".so"
+#define CONTROL_SUFFIX ".control.so" /* a separate file with the control side of a module */
+
+static bool has_suffix(const char *name, const char *suffix)
+{
+    size_t size = strlen(name);
+    return size > strlen(suffix) && strcmp(name + size - strlen(suffix), suffix) == 0;
+}
 
 static bool is_module_file(const char *name)
 {
-    size_t size = strlen(name);
-    return size > strlen(SUFFIX) && strcmp(name + size - strlen(SUFFIX), SUFFIX) == 0;
+    return has_suffix(name, SUFFIX) && !has_suffix(name, CONTROL_SUFFIX);
 }
 
 /* Returns NAME from a path .../NAME.so. The caller frees the result. */
@@ -100,6 +106,19 @@ static bool find_module(const struct hm_loader *loader, const char *name, struct
         found = access(hm_buf_text(path), F_OK) == 0;
     }
     return found;
+}
+
+/* Replaces the path .../NAME.so with .../NAME.control.so if that file exists. Only the directory
+ * of the module is searched, so that both files belong to the same installation. */
+static void prefer_control_file(struct hm_buf *path)
+{
+    HM_LOCAL(hm_buf, control_path);
+    hm_buf_printf(&control_path, "%.*s" CONTROL_SUFFIX, (int)(path->size - strlen(SUFFIX)),
+                  hm_buf_text(path));
+    if (access(hm_buf_text(&control_path), F_OK) == 0) {
+        hm_buf_clear(path);
+        hm_buf_append_text(path, hm_buf_text(&control_path));
+    }
 }
 
 /* ---- loading ---- */
@@ -236,6 +255,9 @@ static const void *find_export(const struct hm_loader *loader, const char *name,
         return find_builtin_export(builtin, symbol);
     }
     if (find_module(loader, name, &path)) {
+        if (strcmp(symbol, "hm_control_hooks") == 0) {
+            prefer_control_file(&path);
+        }
         void *handle = dlopen(hm_buf_text(&path), RTLD_LAZY | RTLD_LOCAL);
         found = handle ? dlsym(handle, symbol) : NULL;
         if (!handle) {

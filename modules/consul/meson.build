@@ -16,6 +16,7 @@ module = {
     'session_expiry.c',
   ),
   'dependencies': [declare_dependency(link_with: module_libs['http']), microhttpd, jansson, sodium, threads],
+  'control_side': 'session_expiry.c',
   'runs_in_node': false,
   'exports': ['control_hooks', 'http_routes'],
 }

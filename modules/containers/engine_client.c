@@ -37,7 +37,7 @@
     "/events?since=%llu&filters=%%7B%%22type%%22%%3A%%5B%%22container%%22%%2C%%22network%%22%%5D%" \
     "%7D"
 
-    struct reader {
+struct reader {
     struct hm_client *client;
     const char *engine;        /* path of the engine's socket */
     const char *name;          /* the --engine path; empty: the default engine */

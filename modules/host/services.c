@@ -15,8 +15,7 @@
 /* Maximum size of all services in one write, whose limit is 1 MiB. */
 #define BYTES_MAX (900u << 10)
 
-    static struct hm_bytes
-    lower_copy(struct hm_bytes text)
+static struct hm_bytes lower_copy(struct hm_bytes text)
 {
     uint8_t *copy = hm_alloc(text.size + 1, 1);
     for (size_t i = 0; i < text.size; i++) {

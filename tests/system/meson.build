@@ -25,6 +25,6 @@ endforeach
 foreach row : system_tests
   test(row['name'], python_test, args: [row['script'], row.get('args', [])], suite: row.get('suite', 'system'),
     timeout: row.get('timeout', 240), priority: row.get('priority', 0), is_parallel: row.get('is_parallel', true),
-    depends: [hivemind, modules_so, dns_so, clock, nginx_module ? [ngx_hivemind, ngx_stream_hivemind] : [], row.get('depends', [])],
+    depends: [hivemind, modules_so, dns_so, dns_control_so, clock, nginx_module ? [ngx_hivemind, ngx_stream_hivemind] : [], row.get('depends', [])],
     env: ['HIVEMIND_BUILD=' + meson.project_build_root()] + row.get('env', []))
 endforeach

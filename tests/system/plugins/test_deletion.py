@@ -65,6 +65,7 @@ def find_dependents(tree, folder):
 def check_commands(name):
     """Runs in the scratch tree, against its build."""
     assert not (BUILD / "modules" / f"{name}.so").exists()
+    assert not (BUILD / "modules" / f"{name}.control.so").exists()
     plan = hivemind("init", "--dry-run", "--name", "one", "--address", "127.0.0.1", "--roles", "control,dns,host,http")
     assert plan.returncode == 0 and "hivemind.yaml" in plan.stdout, plan
     with Cluster() as cluster:

@@ -9,6 +9,7 @@ import subprocess
 
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
 from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, TXT, ask
+from rights import needs
 from test_dns_filters import WEB, Servers
 from test_events import ROOT
 from test_http import Api
@@ -347,6 +348,26 @@ def test_a_control_node_skips_invalid_control_sides():
         assert {"valid", "future", "dotless"} & node.facts().keys() == {"valid"}
         log = node.log.read_text()
         assert re.search("module skipped.*future.*ABI", log) and re.search("module skipped.*dotless.*ROLE.NAME", log), log
+
+
+def test_no_libraries_of_other_roles_are_loaded():
+    """A control node loads the control side of every module, but not the libraries that only the roles need."""
+    needs("ptrace")
+    libraries = re.compile(r"lib(?:gnutls|sqlite3|ldns|ssl|crypto|microhttpd|urcu)[-.]")
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
+        host = cluster.add("h1", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        for node in control, host:
+            until("the node is healthy", node.is_healthy)
+            maps = pathlib.Path(f"/proc/{node.process.pid}/maps").read_text()
+            assert not libraries.search(maps), set(libraries.findall(maps))
+            assert ("/dns.control.so" in maps) == (node is control), maps
+            status = subprocess.run([HIVEMIND, "status", "--socket", node.socket], env={**ENVIRONMENT, "LD_DEBUG": "files"},
+                                    capture_output=True, text=True, check=True, timeout=30)
+            assert "libc.so" in status.stderr, "the dynamic linker did not list the libraries"
+            assert not libraries.search(status.stderr), set(libraries.findall(status.stderr))
+        assert "module skipped" not in control.log.read_text()
 
 
 def build_intruder(cluster, source, *options, name=None):
