@@ -14,6 +14,3 @@ subdir('machine')
 subdir('cli')
 subdir('lite')
 subdir('embed')
-
-# Code that several roles share. Each shared object has its own copy.
-shared_role_sources = files('roles/clock_check.c', 'roles/shared_secret.c')

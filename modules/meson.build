@@ -5,7 +5,7 @@ available_modules = {
   'control': [],
   'host': [],
   'log': [],
-  'setup': [],
+  'setup': ['control'],
   'doctor': ['setup'],
   'http': [],
   'autoscaler': [],
@@ -51,6 +51,7 @@ module_link = ['-Wl,-Bsymbolic']
 control_side_link = module_link + ['-Wl,--as-needed']
 threads = dependency('threads')
 embed_file = find_program('embed.py')
+subdir('common')
 subdir('problems')
 
 # modules/NAME/meson.build sets the dictionary `module`:

@@ -19,11 +19,13 @@ ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
 IO = ["core/io/library_loader.h", "core/io/disk.h", "core/io/interface_addresses.h"]
-DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles"] + IO
+DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/common"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "filters", "dnssec", "answers", "server", "settings",
                                       "axfr", "role", "commands")]
 # What the commands that administer a machine may include: the private headers of the program.
-ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/problems"]
+ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/common",
+                "modules/problems"]
+RESTORE = ["modules/control/backup_reader.h", "modules/control/control_restore.h"]
 FLOORS = {
     "core/base": [],
     "core/wire": CORE[:1],
@@ -58,14 +60,16 @@ FLOORS = {
     "modules/http": [ABI, "core/base", "core/wire", "core/conf", "core/show",
                      "core/cli/module_loader.h", "modules/problems", "dns_processor/wire/messages.h",
                      "modules/host/container_check.h"] + IO,
-    "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles"],
-    **{floor: ADMIN + ["modules/setup", "ngx_hivemind/local_config.h"] for floor in ("modules/setup", "modules/doctor")},
-    **{floor + "/admin": ADMIN + ["modules/setup", "modules/doctor", "ngx_hivemind/https/requests.h",
+    "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles", "modules/common"],
+    **{floor: ADMIN + RESTORE + ["modules/setup", "ngx_hivemind/local_config.h"] for floor in ("modules/setup", "modules/doctor")},
+    **{floor + "/admin": ADMIN + RESTORE + ["modules/setup", "modules/doctor", "ngx_hivemind/https/requests.h",
                                   "ngx_hivemind/local_config.h"]
        for floor in ("dns_processor", "ngx_hivemind")},
     "ngx_hivemind/https/commands.c": ADMIN + ["ngx_hivemind/https/requests.h"],
+    "modules/common": [ABI, "core/base", "core/wire", "core/io"],
+    "modules/control": ADMIN + ["modules/modules.h"],
     "modules/problems": ADMIN,
-    "modules/host/run_checks.c": ADMIN,
+    "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
     "modules/nginx": [ABI, "core/base", "ngx_hivemind/local_config.h"],
     "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h"],

@@ -226,8 +226,6 @@ int hm_complain_status(uint16_t status, struct hm_bytes reason);
 extern const struct hm_command hm_command_hivemind; /* the outermost group */
 
 extern const struct hm_command hm_command_announce, hm_command_check_config, hm_command_complete,
-    hm_command_control, hm_command_control_backup, hm_command_control_bootstrap,
-    hm_command_control_recover, hm_command_control_rejoin, hm_command_control_restore,
     hm_command_control_status, hm_command_drain, hm_command_emit, hm_command_allow,
     hm_command_revoke, hm_command_events, hm_command_log, hm_command_members, hm_command_metrics,
     hm_command_protocol, hm_command_run, hm_command_schema, hm_command_services, hm_command_status,

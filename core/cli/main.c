@@ -14,31 +14,12 @@
 
 /* Modules add more commands (module_commands.c). */
 static const struct hm_command *const commands[] = {
-    &hm_command_token,
-    &hm_command_allow,
-    &hm_command_revoke,
-    &hm_command_run,
-    &hm_command_check_config,
-    &hm_command_status,
-    &hm_command_members,
-    &hm_command_nodes,
-    &hm_command_services,
-    &hm_command_events,
-    &hm_command_emit,
-    &hm_command_announce,
-    &hm_command_withdraw,
-    &hm_command_register,
-    &hm_command_deregister,
-    &hm_command_drain,
-    &hm_command_undrain,
-    &hm_command_log,
-    &hm_command_control,
-    &hm_command_metrics,
-    &hm_command_version,
-    &hm_command_schema,
-    &hm_command_protocol,
-    &hm_command_complete,
-    NULL,
+    &hm_command_token,        &hm_command_allow,    &hm_command_revoke,     &hm_command_run,
+    &hm_command_check_config, &hm_command_status,   &hm_command_members,    &hm_command_nodes,
+    &hm_command_services,     &hm_command_events,   &hm_command_emit,       &hm_command_announce,
+    &hm_command_withdraw,     &hm_command_register, &hm_command_deregister, &hm_command_drain,
+    &hm_command_undrain,      &hm_command_log,      &hm_command_metrics,    &hm_command_version,
+    &hm_command_schema,       &hm_command_protocol, &hm_command_complete,   NULL,
 };
 
 const struct hm_command hm_command_hivemind = {

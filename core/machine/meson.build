@@ -1,6 +1,5 @@
 # Access to the machine's programs, units, ports and files, for commands.
 machine_lib = static_library('hm_machine',
-  'connection_probe.c',
   'generated_file.c',
   'http_probe.c',
   'port_owner.c',

@@ -3,7 +3,6 @@
  * call the subsystems in table order. */
 #pragma once
 
-#include "core/roles/clock_check.h"
 #include "dns_processor/answers/name_pairs.h"
 #include "dns_processor/role/cluster_names/record_synthesis.h"
 #include "dns_processor/role/replies.h"
@@ -12,6 +11,7 @@
 #include "dns_processor/role/zones/configured_zones.h"
 #include "dns_processor/server/server.h"
 #include "dns_processor/settings/server_settings.h"
+#include "modules/common/clock_check.h"
 #include <hivemind/module.h>
 #include <stddef.h>
 

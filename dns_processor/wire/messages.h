@@ -42,7 +42,8 @@
 
 #define HM_DNS_REQUEST_KEY 16u /* response: dns_key_items */
 
-/* Between dns nodes: requests the secret that encrypts their keys (core/roles/shared_secret.h). */
+/* Between dns nodes: requests the secret that encrypts their keys (modules/common/shared_secret.h).
+ */
 #define HM_DNS_REQUEST_SECRET 17u
 
 #define HM_DNS_STATIC_BYTES_MAX 32768u /* maximum size of the static records of one name */

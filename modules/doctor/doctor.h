@@ -6,8 +6,8 @@
 #include "core/cli/cli.h"
 #include "core/cli/node_paths.h"
 #include "core/cli/settings_reader.h"
-#include "core/machine/connection_probe.h"
 #include "core/machine/port_owner.h"
+#include "modules/common/connection_probe.h"
 
 #include <limits.h>
 

@@ -24,7 +24,7 @@ module = {
     '../../ngx_hivemind/admin/exposure_check.c',
     '../../ngx_hivemind/admin/nginx_checks.c',
   ),
-  'dependencies': [cluster_problems, setup_machine, jansson, sodium],
+  'dependencies': [cluster_problems, connection_probe, setup_machine, jansson, sodium],
   'runs_in_node': false,
   'exports': ['commands'],
 }

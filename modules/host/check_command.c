@@ -1,7 +1,7 @@
 #include "modules/host/check_command.h"
 
 #include "core/base/child_process.h"
-#include "core/wire/check_run.h"
+#include "modules/host/check_run.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -6,7 +6,7 @@
 #include "core/cli/cli.h"
 #include "core/cli/settings_reader.h"
 #include "core/io/interface_addresses.h"
-#include "core/wire/check_run.h"
+#include "modules/host/check_run.h"
 
 #include <fcntl.h>
 #include <poll.h>

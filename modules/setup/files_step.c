@@ -1,12 +1,12 @@
 /* Steps that create this machine's user, cluster key, bootstrap marker and configuration. */
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
-#include "core/cli/control_restore.h"
 #include "core/io/disk.h"
 #include "core/io/key_file.h"
 #include "core/io/process.h"
 #include "core/io/text_file.h"
 #include "core/machine/program.h"
+#include "modules/control/control_restore.h"
 #include "modules/setup/config_generator.h"
 #include "modules/setup/script_runner.h"
 #include "modules/setup/steps.h"

@@ -1,10 +1,10 @@
 /* `hivemind init` and `hivemind restore`: set up this machine as the first node of a new or a
  * restored cluster. */
 #include "core/base/memory.h"
-#include "core/cli/backup_reader.h"
-#include "core/cli/control_restore.h"
 #include "core/cli/join_token.h"
 #include "core/io/key_file.h"
+#include "modules/control/backup_reader.h"
+#include "modules/control/control_restore.h"
 #include "modules/problems/problem_query.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/plan.h"

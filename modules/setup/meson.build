@@ -40,7 +40,7 @@ module = {
     '../../dns_processor/admin/server_selection.c',
     '../../ngx_hivemind/admin/nginx_step.c',
   ),
-  'dependencies': [cluster_problems, setup_machine, jansson, sodium],
+  'dependencies': [cluster_problems, control_restore, setup_machine, jansson, sodium],
   'runs_in_node': false,
   'exports': ['commands'],
   'static_link_args': [setup_machine_lib],

@@ -1,6 +1,6 @@
 /* Step that restores the control plane from a backup, before the node starts. */
-#include "core/cli/control_restore.h"
 #include "core/io/disk.h"
+#include "modules/control/control_restore.h"
 #include "modules/setup/steps.h"
 
 #include <stdio.h>

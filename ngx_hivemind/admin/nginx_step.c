@@ -1,11 +1,11 @@
 /* Step that configures and starts nginx; the texts of its files are in config_generator.c. If
  * nginx refuses the new files they are removed again, since nginx must be able to restart. */
 #include "core/cli/cli.h"
-#include "core/cli/control_restore.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/machine/systemd.h"
+#include "modules/control/control_restore.h"
 #include "modules/setup/config_generator.h"
 #include "modules/setup/machine/process_age.h"
 #include "modules/setup/service_readiness.h"

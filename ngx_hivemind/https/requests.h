@@ -2,7 +2,7 @@
 #pragma once
 
 enum hm_nginx_request {
-    HM_NGINX_REQUEST_SECRET = 1, /* between nodes of the role (core/roles/shared_secret.h) */
+    HM_NGINX_REQUEST_SECRET = 1, /* between nodes of the role (modules/common/shared_secret.h) */
     /* Returns a JSON list with `site`, `issuer`, `until`, `state`, the command `fix` if the
      * operator must act, and the expiry `ends` in Unix seconds (0: no certificate yet). */
     HM_NGINX_REQUEST_CERTIFICATES,

@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
+#include "modules/control/commands.h"
 
 #include <hivemind/command.h>
 

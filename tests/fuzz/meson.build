@@ -5,11 +5,12 @@ fuzz_deps = [ldns, cmocka, jansson, resolv, base, wire, wire_random, engine, sta
 fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),
   'lite': files('../../core/lite/lease.c'),
-  'commands': [cli_files, module_sources.get('names', [])], # the whole program, with main() renamed
+  'commands': [cli_files, module_sources['control'], module_sources.get('names', [])], # the whole program, with main() renamed
 }
+fuzz_libraries = {'commands': [control_restore], 'dns_conf': [dns_node], 'dns_role': [dns_node]}
 foreach source : run_command('sh', '-c', 'ls fuzz_*.c', check: true).stdout().split()
   name = source.substring(5, -2)
-  fuzzers += [[name, [files(source), fuzz_more.get(name, [])], name in ['dns_conf', 'dns_role'] ? [dns_node] : []]]
+  fuzzers += [[name, [files(source), fuzz_more.get(name, [])], fuzz_libraries.get(name, [])]]
 endforeach
 foreach row : fuzzers
   executable('fuzz_' + row[0], row[1], dependencies: row[2] + fuzz_deps,

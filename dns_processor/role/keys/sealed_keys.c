@@ -2,9 +2,9 @@
 
 #include "core/base/assert.h"
 #include "core/base/words.h"
-#include "core/roles/shared_secret.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/wire/messages.h"
+#include "modules/common/shared_secret.h"
 
 #include <sodium.h>
 

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "core/roles/clock_check.h"
+#include "modules/common/clock_check.h"
 
 #include "dns_processor/dnssec/p256.h"
 #include "dns_processor/dnssec/rollover_stages.h"

@@ -1,6 +1,5 @@
 /* Tests the dns role through the module interface: YAML settings, changes and UDP responses. */
 #include "core/base/memory.h"
-#include "core/roles/clock_check.h"
 #include "core/wire/message.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/transfers/transfer_states.h"
@@ -8,6 +7,7 @@
 #include "dns_processor/settings/server_settings.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
+#include "modules/common/clock_check.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
 

@@ -1,9 +1,13 @@
 /* Tests loading the modules as shared objects, as the daemon does. MODULES is their directory. */
+#include "core/cli/cli.h"
 #include "tests/unit/module_fixture.h"
 #include "tests/unit/test.h"
 
 #include <dlfcn.h>
 #include <stdio.h>
+
+/* control.so lists this command of the CLI, and references to data are not resolved lazily. */
+const struct hm_command hm_command_control_status;
 
 static void *load(const char *name, const struct hm_module **module)
 {

@@ -1,7 +1,7 @@
 /* `hivemind control backup`: writes a backup of the control plane to a file, or checks one. */
-#include "core/cli/backup_reader.h"
-#include "core/cli/cli.h"
 #include "core/machine/generated_file.h"
+#include "modules/control/backup_reader.h"
+#include "modules/control/commands.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "core/cli/backup_reader.h"
+#include "modules/control/backup_reader.h"
 
 #include "core/cli/cli.h"
 #include "core/node/control/restore.h"

@@ -1,6 +1,6 @@
 /* `hivemind control recover`, `rejoin` and `bootstrap`: the commands for a control plane that
  * has permanently lost its quorum, or has never reached one. */
-#include "core/cli/cli.h"
+#include "modules/control/commands.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -1,17 +1,18 @@
 /* `hivemind control restore`: creates the data directory of a control node from a backup, after all
  * control nodes have lost their data. */
-#include "core/cli/control_restore.h"
+#include "modules/control/control_restore.h"
 #include "core/base/memory.h"
-#include "core/cli/backup_reader.h"
 #include "core/cli/installation.h"
 #include "core/cli/node_paths.h"
 #include "core/io/disk.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
-#include "core/machine/connection_probe.h"
 #include "core/node/control/restore.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/state/authorization.h"
+#include "modules/common/connection_probe.h"
+#include "modules/control/backup_reader.h"
+#include "modules/control/commands.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-#include "core/roles/shared_secret.h"
+#include "modules/common/shared_secret.h"
 
 #include "core/base/memory.h"
 #include "core/base/words.h"

@@ -1,5 +1,7 @@
 /* `hivemind control`: commands to operate and recover the control plane. */
-#include "core/cli/cli.h"
+#include "modules/control/commands.h"
+
+#include <hivemind/command.h>
 
 static const struct hm_command *const verbs[] = {
     &hm_command_control_status,
@@ -17,4 +19,9 @@ const struct hm_command hm_command_control = {
     .help = "inspect, back up and recover the control plane",
     .doc = "Manage the control plane: the control nodes, which commit changes by quorum.",
     .verbs = verbs,
+    .listed_before = "metrics",
 };
+
+static const struct hm_command *const commands[] = {&hm_command_control, NULL};
+
+const struct hm_commands hm_control_commands = {.abi = HM_ABI, .internal = commands};

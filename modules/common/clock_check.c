@@ -1,4 +1,4 @@
-#include "core/roles/clock_check.h"
+#include "modules/common/clock_check.h"
 
 #include "core/wire/message.h"
 

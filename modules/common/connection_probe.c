@@ -1,4 +1,4 @@
-#include "core/machine/connection_probe.h"
+#include "modules/common/connection_probe.h"
 
 #include "core/base/memory.h"
 #include "core/io/key_file.h"
