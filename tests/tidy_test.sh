@@ -36,14 +36,14 @@ clean() {
     # These only resemble violations: words in comments and strings, struct members, and local names.
     cat >"$tree/core/base/low.c" <<'END'
 /* time(), malloc() and sprintf() in a comment */
-static int open(int x)
+static int clock_gettime(int x)
 {
     return x;
 }
 
 int low(struct calls *calls)
 {
-    return open(HM_MODE) + calls->send("rand()") + calls.socket(0);
+    return clock_gettime(HM_MODE) + calls->send("rand()") + calls.socket(0);
 }
 END
     mkdir -p "$tree/docs/security"
