@@ -16,8 +16,8 @@
 /* An unanswered request is dropped after this time. */
 #define REQUEST_MS 60000u
 /* Lifetime of a join request, which is not answered by token and so expires sooner. */
-#define JOIN_MS      1000u
-#define REQUESTS_MAX 16384u
+#define JOIN_MS           1000u
+#define OPEN_REQUESTS_MAX 16384u
 /* Limit per host address and per host key, so that one host cannot starve the others. Nodes that
  * replicate the records are exempt, because they forward the requests of hosts. */
 #define REQUESTS_OF_HOST_MAX 1024u
@@ -157,7 +157,7 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
         node->actions.first < node->actions.count && node->actions.bytes.size > 2 * WAITING_BYTES &&
         !hm_addr_is_none(&sender->source) &&
         (hm_sender_is_revoked(sender) || !hm_permissions_is_control(node, &origin->peer.id));
-    if (requests->count >= REQUESTS_MAX || (is_counted && is_greedy) || floods) {
+    if (requests->count >= OPEN_REQUESTS_MAX || (is_counted && is_greedy) || floods) {
         return 0;
     }
     *of_address += is_counted;
