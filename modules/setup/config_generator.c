@@ -221,9 +221,9 @@ void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *
              "    key_file " HM_SETUP_KEY ";\n"
              "    join");
     write_peers(plan, out);
-    /* By default the nginx node would keep an IPv4 address, which IPv6 nodes cannot reach. */
-    if (plan->own.family == 6 &&
-        (plan->request->advertise || !hm_addr_is_none(&plan->place.advertise))) {
+    /* An address that the operator has chosen applies to both nodes. Otherwise the nginx node would
+     * prefer IPv4, and would move to the public address whenever a tunnel is down. */
+    if (plan->request->advertise || !hm_addr_is_none(&plan->place.advertise)) {
         hm_buf_printf(out, ";\n    advertise %s", HM_IP_TEXT(&plan->own));
     }
     if (!hm_addr_is_none(&plan->public_address)) {

@@ -145,6 +145,17 @@ def check_exposed_backends(host):
     assert "allowlist for admin.example.org" in note["what"], note
 
 
+def check_late_tunnel(host):
+    """nginx starts before the tunnel, as it can at boot."""
+    def read_address():
+        status = host.run(f"hivemind status --socket /run/hivemind/{host.name}-nginx.sock", check=False).stdout
+        return re.findall(r"addr +(\S+):9611", status)
+
+    host.run("set -e; echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind; ip address del 10.8.0.2/24 dev wg0; systemctl restart nginx")
+    assert until("the nginx node has an address", read_address) == ["10.8.0.2"]
+    host.run("ip address add 10.8.0.2/24 dev wg0")
+
+
 def test_wireguard():
     public, private = {"203.0.113.1", "203.0.113.2"}, {"10.8.0.1", "10.8.0.2"}
 
@@ -184,6 +195,8 @@ def test_wireguard():
         recipe.run(two)
         await_answer("shop", {"203.0.113.1"})
         check_exposed_backends(two)
+        check_late_tunnel(two)
+        await_answer("wiki", private)
 
 
 if __name__ == "__main__":
