@@ -8,9 +8,13 @@
 #include "modules/setup/service_readiness.h"
 #include "modules/setup/steps.h"
 
+#include <hivemind/system.h>
+
 #include <stdio.h>
+#include <time.h>
 
 #define READY_MS 5000
+#define RETRY_MS 100
 /* Timeout of a test query; short, in case the network's DNS server does not answer. */
 #define QUERY_MS   500
 #define OUTSIDE_MS 2000
@@ -101,18 +105,33 @@ static bool resolves_outside_names(const struct hm_addr *resolver, uint32_t time
            (reply.code == HM_DNS_NO_ERROR || reply.code == HM_DNS_NO_NAME);
 }
 
-/* Returns true if the machine's resolver works. Otherwise appends the symptom to `why`. */
+/* Repeats the query for an outside name, because the resolver may still be starting. */
+static bool await_outside_names(const struct hm_addr *resolver)
+{
+    for (hm_ms end = hm_now_ms() + READY_MS; !resolves_outside_names(resolver, READY_MS);) {
+        if (hm_now_ms() >= end) {
+            return false;
+        }
+        nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL);
+    }
+    return true;
+}
+
+/* Returns true if the machine's resolver works. Otherwise appends the symptom to `why`.
+ *
+ * Outside names come first. If systemd-resolved has other servers under DNS=, a query for an
+ * outside name makes it switch to one of those servers, which then also gets the cluster names. */
 static bool verify_resolver(const struct hm_setup_plan *plan, bool needs_outside_names,
                             struct hm_buf *why)
 {
     const struct hm_local_resolver *resolver = &plan->resolver;
     const struct hm_resolver_way *way = hm_resolver_way(resolver->kind);
-    if (!hm_setup_await_dns(plan, &resolver->server, READY_MS)) {
-        hm_buf_printf(why, "%s does not resolve cluster names with %s", way->name, way->file);
+    if (needs_outside_names && !await_outside_names(&resolver->server)) {
+        hm_buf_printf(why, "%s does not resolve outside names with %s", way->name, way->file);
         return false;
     }
-    if (needs_outside_names && !resolves_outside_names(&resolver->server, READY_MS)) {
-        hm_buf_printf(why, "%s does not resolve outside names with %s", way->name, way->file);
+    if (!hm_setup_await_dns(plan, &resolver->server, READY_MS)) {
+        hm_buf_printf(why, "%s does not resolve cluster names with %s", way->name, way->file);
         return false;
     }
     return true;

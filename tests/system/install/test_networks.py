@@ -88,6 +88,12 @@ def check_systemd_resolved(host):
     assert "does not resolve outside names" in warning and not exists(host, RESOLVED_FILE), warning
     assert resolves(host, OUTSIDE)
 
+    # systemd-resolved treats all servers under DNS= as equivalent, and keeps using the last server that answered.
+    host.write("/etc/systemd/resolved.conf.d/upstream.conf", f"[Resolve]\nDNS={machine.GATEWAY}\n")
+    warning = host.run("systemctl reset-failed; systemctl restart systemd-resolved; hivemind join").stderr
+    assert "does not resolve cluster names" in warning and not exists(host, RESOLVED_FILE), warning
+    host.run("rm /etc/systemd/resolved.conf.d/upstream.conf; systemctl reset-failed; systemctl restart systemd-resolved")
+
     host.run(f"resolvectl dns eth0 {machine.GATEWAY}; hivemind join")
     assert resolves(host, "m1.host.corp.test") and resolves(host, OUTSIDE)
     host.run("hivemind leave")
