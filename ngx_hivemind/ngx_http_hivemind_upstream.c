@@ -4,6 +4,7 @@
 #include "ngx_hivemind/ngx_hivemind_upstream.h"
 #include "ngx_hivemind/ngx_http_hivemind_backend_tls.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
+#include "ngx_hivemind/ngx_http_hivemind_response_headers.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/ngx_http_hivemind_status.h"
 #include "ngx_hivemind/ngx_http_hivemind_sticky.h"
@@ -703,8 +704,23 @@ static char *set_status(ngx_conf_t *cf, ngx_command_t *command, void *data)
     return NGX_CONF_OK;
 }
 
+static ngx_http_output_header_filter_pt next_header_filter;
+
+/* Leaves the responses of other upstreams unchanged. */
+static ngx_int_t filter_response_headers(ngx_http_request_t *r)
+{
+    const struct upstream_conf *upstream =
+        r->upstream && r->upstream->upstream ? conf_of(r->upstream->upstream) : NULL;
+    if (upstream && upstream->balances) {
+        ngx_http_hivemind_adapt_response(r);
+    }
+    return next_header_filter(r);
+}
+
 static ngx_int_t finish_configuration(ngx_conf_t *cf)
 {
+    next_header_filter = ngx_http_top_header_filter;
+    ngx_http_top_header_filter = filter_response_headers;
     if (ngx_http_hivemind_reject_renamed_variables(cf) != NGX_OK ||
         ngx_http_hivemind_create_backend_tls(cf) != NGX_OK) {
         return NGX_ERROR;

@@ -72,6 +72,23 @@ static ngx_int_t get_scheme(ngx_http_request_t *r, ngx_http_variable_value_t *v,
     return NGX_OK;
 }
 
+/* $hivemind_upgrade: the request's Upgrade header, unless it offers HTTP/2 (h2c). After such an
+ * upgrade nginx only relays bytes, so the client's later requests would bypass routes, allowlists
+ * and `auth_request`. */
+static ngx_int_t get_upgrade(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
+{
+    static u_char http2[] = "h2c";
+    ngx_str_t offer =
+        r->headers_in.upgrade ? r->headers_in.upgrade->value : (ngx_str_t)ngx_string("");
+    /* The last argument is the length of the text minus one. */
+    if (offer.len &&
+        ngx_strlcasestrn(offer.data, offer.data + offer.len, http2, sizeof http2 - 2)) {
+        offer.len = 0;
+    }
+    *v = (ngx_http_variable_value_t){.len = offer.len & 0xfffffff, .valid = 1, .data = offer.data};
+    return NGX_OK;
+}
+
 /* The certificate variables are always empty, so that no log or page can leak a key. They only
  * mark `ssl_certificate` as using the cluster's certificates (ngx_http_hivemind_certificates.c). */
 ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
@@ -83,6 +100,7 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         {ngx_string("hivemind_acme_thumbprint"), .get_handler = get_proof},
         {ngx_string("hivemind_acme_response"), .get_handler = get_proof, .data = 1},
         {ngx_string("hivemind_https"), .get_handler = get_https},
+        {ngx_string("hivemind_upgrade"), .get_handler = get_upgrade},
         /* Changeable, because earlier releases of `init` defined this variable with `map`. */
         {ngx_string("hivemind_scheme"), .get_handler = get_scheme,
          .flags = NGX_HTTP_VAR_CHANGEABLE},

@@ -309,7 +309,7 @@ static void write_proxy_directives(struct hm_buf *out)
              "    proxy_cache_key $hivemind_scheme://$host$request_uri;  # used only if you enable "
              "proxy_cache\n"
              "    proxy_set_header Host $host;\n"
-             "    proxy_set_header Upgrade $http_upgrade;\n"
+             "    proxy_set_header Upgrade $hivemind_upgrade;\n"
              "    proxy_set_header Connection $hivemind_connection;\n"
              "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
              "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
@@ -344,7 +344,7 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
              "upstream hivemind_sites { hivemind vhost=$host wait=10s websocket_timeout=1h; "
              "keepalive 64; "
              "keepalive_timeout 1s; }\n"
-             "map $http_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
+             "map $hivemind_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
              "\n"
              "server {\n");
     write_listeners(plan, out);

@@ -43,11 +43,11 @@ static void print_config(const struct hm_dev_nginx *nginx, struct hm_buf *out)
         hm_buf_printf(out, "    %s_temp_path %s/nginx-%s;\n", temporary[i], dir, temporary[i]);
     }
     hm_buf_printf(out,
-                  "    map $http_upgrade $connection_upgrade { default upgrade; '' ''; }\n"
+                  "    map $hivemind_upgrade $connection_upgrade { default upgrade; '' ''; }\n"
                   "    upstream sites { hivemind vhost=$host wait=10s; keepalive 16; }\n"
                   "    server {\n        listen 127.0.0.1:%u default_server;\n"
                   "        proxy_http_version 1.1;\n        proxy_set_header Host $host;\n"
-                  "        proxy_set_header Upgrade $http_upgrade;\n"
+                  "        proxy_set_header Upgrade $hivemind_upgrade;\n"
                   "        proxy_set_header Connection $connection_upgrade;\n"
                   "        location = /hivemind { hivemind_status; }\n"
                   "        location / {\n            if ($hivemind_vhost = \"\") { return 404; }\n"

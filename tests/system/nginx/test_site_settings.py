@@ -37,18 +37,25 @@ http {
 
 class Application(http.server.BaseHTTPRequestHandler):
     """Responds with the server's name and the request's URI. /check requires the cookie `user=alice`, /silent never
-    responds, and a WebSocket echoes each line."""
+    responds, /host returns the Host header, /events sends one event and stays open, and /apache advertises HTTP/2.
+    Every upgrade is accepted, and then echoes each line."""
     protocol_version = "HTTP/1.1"
 
     def do_GET(self):
         if self.path == "/silent":
             self.rfile.read()
+        elif self.path == "/events":
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream; charset=utf-8\r\n\r\ndata: first\n\n")
+            self.rfile.read()
+        elif self.path == "/apache":
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nUpgrade: h2,h2c\r\nConnection: Upgrade\r\nContent-Length: 0\r\n\r\n")
         elif self.headers["Upgrade"]:
             self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n")
             for line in self.rfile:
                 self.wfile.write(line)
         else:
-            body = f"{self.server.name} {self.path}".encode()
+            text = ",".join(self.headers.get_all("Host")) if self.path == "/host" else self.path
+            body = f"{self.server.name} {text}".encode()
             self.send_response(401 if self.path == "/check" and self.headers["Cookie"] != "user=alice" else 200)
             self.send_header("Content-Length", str(len(body)))
             self.end_headers()
@@ -301,6 +308,46 @@ def test_http2_and_websocket_timeout():
         start = time.monotonic()
         assert websocket.recv(1000) == b"still open\n"
         assert websocket.recv(1000) == b"" and time.monotonic() - start > 5
+
+
+@contextlib.contextmanager
+def serve_shop_over_tls():
+    """Yields an nginx that serves SHOP on both ports, and the curl arguments for a request to the TLS port."""
+    with Sites() as sites:
+        proxy = sites.proxies[0]
+        announce(sites.hosts[0], "shop", start_application("shop"), "--vhost", SHOP)
+        proxy.reload_with({SITES: re.sub(r"\$hivemind_certificate\w*", str(proxy.dir / "tls.pem"), (proxy.dir / SITES).read_text())})
+        yield proxy, lambda path: ("-H", f"Host: {SHOP}", f"https://127.0.0.1:{proxy.values['tls']}{path}")
+
+
+def test_upgrade_headers():
+    with serve_shop_over_tls() as (proxy, request):
+        response = proxy.curl("--http2", "-D", "-", *request("/apache")).lower()
+        assert response.startswith("http/2 200") and "upgrade" not in response, response
+        for protocol, status in ("WebSocket", 101), ("tailscale-control-protocol", 101), ("h2c", 200), ("x, H2C", 200):
+            with proxy.send(f"GET / HTTP/1.1\r\nHost: {SHOP}\r\nUpgrade: {protocol}\r\nConnection: keep-alive, Upgrade\r\n\r\n",
+                            source="127.0.0.1") as connection:
+                response = connection.recv(1000).decode()
+            assert response.startswith(f"HTTP/1.1 {status}") and ("Upgrade: " in response) == (status == 101), (protocol, response)
+
+
+def test_replaced_header():
+    """Follows docs/how-to/customize-nginx.md."""
+    headers = re.search(r"proxy_set_header Host \$http_host;\n(.+\n)+", (ROOT / "docs/how-to/customize-nginx.md").read_text())[0]
+    with serve_shop_over_tls() as (proxy, _):
+        assert re.findall(r"proxy_set_header (\S+)", headers) == re.findall(r"proxy_set_header (\S+)", (proxy.dir / SITES).read_text())
+        proxy.reload_with({"hivemind.d/headers.location": headers})
+        assert proxy.get(f"{SHOP}:8443", "/host") == f"200 shop {SHOP}:8443"
+
+
+def test_server_sent_events():
+    with serve_shop_over_tls() as (_, request):
+        for version in "--http1.1", "--http2":
+            command = ["curl", "-skN", "--noproxy", "*", "--max-time", str(system.DEADLINE_S), version, *request("/events")]
+            with subprocess.Popen(command, stdout=subprocess.PIPE) as client:
+                line = client.stdout.readline()
+                client.kill()
+            assert line == b"data: first\n", version
 
 
 def test_login_and_local_files():
