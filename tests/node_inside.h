@@ -12,7 +12,7 @@ static inline const struct hm_partial_view *hm_node_slice(const struct hm_node *
 }
 
 /* Returns the leases that the node holds for lite clients. */
-static inline const struct hm_lite_leases *hm_node_keeper(const struct hm_node *node)
+static inline const struct hm_lite_leases *hm_node_leases(const struct hm_node *node)
 {
     return &node->lite_leases;
 }

@@ -205,7 +205,7 @@ void hm_print_reply(const struct hm_given *given, const struct hm_message *reply
 /* Calls hm_client_answer, and prints the reply. */
 int hm_client_show(struct hm_given *given, const struct hm_message *request, uint32_t wait_ms,
                    enum hm_message_kind want);
-void hm_text_table_print(const struct hm_text_table *sheet);
+void hm_text_table_print(const struct hm_text_table *table);
 /* Prints the value on several lines, and releases it. */
 void hm_json_print(json_t *json);
 /* Prints the value on one line, for streams of values, and releases it. */

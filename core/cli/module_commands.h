@@ -12,7 +12,7 @@ struct hm_cli {
     bool is_open;         /* given->client is connected */
     bool is_unknown;      /* the node runs a release that does not support the last request */
     struct hm_buf reason; /* reason text of the last reply, NUL-terminated */
-    struct hm_text_table sheet;
+    struct hm_text_table table;
     json_t *json[HM_CLI_DEPTH_MAX]; /* open objects and arrays, from the outermost on */
     size_t depth;
     json_t *whole; /* the outermost JSON value; NULL: none yet */

@@ -22,23 +22,23 @@ void hm_cli_print(struct hm_cli *cli, const char *format, ...)
 
 void hm_cli_table(struct hm_cli *cli, const char *const *headings)
 {
-    if (cli->sheet.columns && !cli->given->options.json) {
-        hm_text_table_print(&cli->sheet);
+    if (cli->table.columns && !cli->given->options.json) {
+        hm_text_table_print(&cli->table);
         puts("");
     }
-    hm_text_table_fini(&cli->sheet);
+    hm_text_table_fini(&cli->table);
     for (; *headings; headings++) {
-        hm_text_table_add_column(&cli->sheet, *headings);
+        hm_text_table_add_column(&cli->table, *headings);
     }
 }
 
 void hm_cli_cell(struct hm_cli *cli, const char *format, ...)
 {
     char text[LINE_BYTES];
-    HM_ASSERT(cli->sheet.columns > 0);
+    HM_ASSERT(cli->table.columns > 0);
     HM_FORMAT(text, format);
     hm_utf8_make_plain(text, strlen(text));
-    hm_text_table_put(&cli->sheet, hm_bytes_of_text(text));
+    hm_text_table_put(&cli->table, hm_bytes_of_text(text));
 }
 
 /* ---- JSON ---- */
@@ -115,14 +115,14 @@ void hm_cli_flush_output(struct hm_cli *cli)
     if (cli->given->options.json && cli->whole) {
         hm_json_print(cli->whole);
         cli->whole = NULL;
-    } else if (!cli->given->options.json && cli->sheet.columns) {
-        hm_text_table_print(&cli->sheet);
+    } else if (!cli->given->options.json && cli->table.columns) {
+        hm_text_table_print(&cli->table);
     }
 }
 
 void hm_cli_free_output(struct hm_cli *cli)
 {
-    hm_text_table_fini(&cli->sheet);
+    hm_text_table_fini(&cli->table);
     json_decref(cli->whole);
     hm_buf_fini(&cli->reason);
 }

@@ -9,21 +9,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-void hm_text_table_print(const struct hm_text_table *sheet)
+void hm_text_table_print(const struct hm_text_table *table)
 {
     HM_LOCAL(hm_buf, text);
-    hm_text_table_format(sheet, &text);
+    hm_text_table_format(table, &text);
     fwrite(text.data, 1, text.size, stdout);
 }
 
 void hm_print_reply(const struct hm_given *given, const struct hm_message *reply)
 {
-    HM_LOCAL(hm_text_table, sheet);
+    HM_LOCAL(hm_text_table, table);
     if (given->options.json) {
         hm_json_print(hm_show_json(reply));
     } else {
-        hm_show_table(reply, &sheet);
-        hm_text_table_print(&sheet);
+        hm_show_table(reply, &table);
+        hm_text_table_print(&table);
     }
 }
 

@@ -496,11 +496,11 @@ static void handle_outcome(struct hivemind_participant *participant, struct embe
 static void handle_refusal(struct hivemind_participant *participant, struct embed_call *call,
                            const struct hm_participant_refusal *answer)
 {
-    bool tells = answer->status == HM_NOT_LEADER && !embed_is_in(participant);
-    if (tells) {
+    bool is_redirect = answer->status == HM_NOT_LEADER && !embed_is_in(participant);
+    if (is_redirect) {
         participant->hint = (struct hm_peer){answer->leader, answer->addr};
     }
-    if (tells && !hm_id_is_none(&answer->leader)) {
+    if (is_redirect && !hm_id_is_none(&answer->leader)) {
         resend_call(participant, call);
     } else {
         hm_calls_try_sooner(calls_of(participant, call->call.kind), &call->call,

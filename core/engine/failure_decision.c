@@ -412,7 +412,7 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
 /* The invariants, asserted after every input. */
 static void check_inquiries(const struct hm_failure_decision *decision, hm_ms now)
 {
-    bool tells = decision->decided_at != HM_NEVER || decision->settled_at != HM_NEVER;
+    bool has_batch = decision->decided_at != HM_NEVER || decision->settled_at != HM_NEVER;
     HM_ASSERT(decision->by_id.used == decision->count);
     HM_ASSERT(decision->count == 0 || decision->tick_at != HM_NEVER);
     for (size_t i = 0; i < hm_check_count(decision->count); i++) {
@@ -421,7 +421,7 @@ static void check_inquiries(const struct hm_failure_decision *decision, hm_ms no
         HM_ASSERT(find_inquiry(decision, &inquiry->target.id) == inquiry);
         HM_ASSERT(inquiry->voice_count <= VOICES_MAX);
         HM_ASSERT(inquiry->relayed <= RELAYED_MAX);
-        HM_ASSERT(!inquiry->decided || tells); /* every decision has a batch scheduled */
+        HM_ASSERT(!inquiry->decided || has_batch); /* every decision has a batch scheduled */
     }
 }
 

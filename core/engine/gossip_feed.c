@@ -696,11 +696,12 @@ static enum hm_status handle_behind(struct hm_feed *feed, hm_ms now, const struc
     return HM_OK;
 }
 
-static enum hm_status handle_quiet(struct hm_feed *feed, const struct hm_peer *from, bool tells)
+static enum hm_status handle_quiet(struct hm_feed *feed, const struct hm_peer *from,
+                                   bool wants_news)
 {
     struct hm_feed_link *link = hm_feed_link_of(feed, &from->id);
     if (link) {
-        link->ours = tells ? HM_FEED_ANNOUNCES : HM_FEED_SILENT;
+        link->ours = wants_news ? HM_FEED_ANNOUNCES : HM_FEED_SILENT;
     }
     return link ? HM_OK : HM_STALE;
 }
@@ -749,7 +750,7 @@ static enum hm_status handle_message(struct hm_feed *feed, hm_ms now, const stru
     case HM_MSG_feed_range:
         return handle_range(feed, now, from, &message->feed_range);
     case HM_MSG_feed_quiet:
-        return handle_quiet(feed, from, message->feed_quiet.tells);
+        return handle_quiet(feed, from, message->feed_quiet.wants_news);
     case HM_MSG_feed_news:
         hm_feed_note_peer_position(feed, now, from, message->feed_news.place);
         if (now + ANNOUNCE_EARLY_MS >= feed->announce_at) {

@@ -84,7 +84,7 @@ static void set_voice(struct hm_feed *feed, hm_ms now, struct hm_feed_link *link
     link->theirs = (uint8_t)voice;
     link->requested_at = now;
     struct hm_message message =
-        HM_MSG(feed_quiet, .feed = feed->config.feed, .tells = voice == HM_FEED_ANNOUNCES);
+        HM_MSG(feed_quiet, .feed = feed->config.feed, .wants_news = voice == HM_FEED_ANNOUNCES);
     struct hm_peer peer = hm_feed_peer_of(feed, link);
     hm_outbox_send(&feed->outbox, &peer, &message);
 }

@@ -12,7 +12,7 @@ const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struc
 
 /* Returns true if the lite client must send a newer version. This is the case if consumers
  * already have this version but its content may have changed, because they would ignore the
- * update. Only the keeper sees an address change, so a new version is required if there is no
+ * update. Only the lease holder sees an address change, so a new version is required if there is no
  * local lease, or if the call number went backwards. The client ignores the reply to a
  * duplicated keepalive. */
 bool hm_lite_keepalive_is_stale(const struct hm_lease *lease, const struct hm_version *newest,

@@ -20,45 +20,45 @@
 #define HEARSAY_MS         600000u
 #define LAPSED_MIN         3u
 #define LAPSED_TOGETHER_MS 10000u
-#define KEEPERS_PER_REPLY  3u
+#define HOLDERS_PER_REPLY  3u
 #define CLAIMS_MAX         1024u
 #define CHECKS_MS          100u /* rate limit period for signature checks */
 #define CHECKS_MAX         400u /* signature checks per period; about 25 ms of CPU time */
 #define CHECKS_ANYBODY_MAX 100u /* checks per period after which only priority checks are made */
 #define CHECK_AGAIN_MS     300u /* interval between a recorded client's priority checks */
 
-void hm_lite_leases_init(struct hm_lite_leases *keeper, const struct hm_id *self, uint64_t seed,
+void hm_lite_leases_init(struct hm_lite_leases *leases, const struct hm_id *self, uint64_t seed,
                          hm_lite_leases_version *version_of, void *context)
 {
-    *keeper = (struct hm_lite_leases){.self = *self,
+    *leases = (struct hm_lite_leases){.self = *self,
                                       .version_of = version_of,
                                       .context = context,
                                       .seed = seed,
                                       .next_at = HM_NEVER};
 }
 
-static void free_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
+static void free_lease(struct hm_lite_leases *leases, struct hm_lite_leases_entry *entry)
 {
     if (entry->lease) {
         hm_bytes_free(entry->lease->config);
         hm_free(entry->lease);
         entry->lease = NULL;
-        keeper->leases--;
+        leases->lease_count--;
     }
 }
 
-void hm_lite_leases_fini(struct hm_lite_leases *keeper)
+void hm_lite_leases_fini(struct hm_lite_leases *leases)
 {
-    HM_FREE_ALL(keeper->entries, keeper->count, entry, free_lease(keeper, entry));
-    hm_free(keeper->candidates);
-    hm_index_fini(&keeper->by_id);
-    hm_outbox_fini(&keeper->outbox);
-    *keeper = (struct hm_lite_leases){0};
+    HM_FREE_ALL(leases->entries, leases->count, entry, free_lease(leases, entry));
+    hm_free(leases->candidates);
+    hm_index_fini(&leases->by_id);
+    hm_outbox_fini(&leases->outbox);
+    *leases = (struct hm_lite_leases){0};
 }
 
-void hm_lite_leases_set_cluster(struct hm_lite_leases *keeper, uint64_t cluster)
+void hm_lite_leases_set_cluster(struct hm_lite_leases *leases, uint64_t cluster)
 {
-    keeper->cluster = cluster;
+    leases->cluster = cluster;
 }
 
 static struct hm_version end_of(const struct hm_version *version)
@@ -68,90 +68,90 @@ static struct hm_version end_of(const struct hm_version *version)
 
 /* Returns the newest version in circulation, including a push that consumers have not received
  * yet. */
-static struct hm_version newest_of(const struct hm_lite_leases *keeper,
+static struct hm_version newest_of(const struct hm_lite_leases *leases,
                                    const struct hm_lite_leases_entry *entry)
 {
-    struct hm_version version = keeper->version_of(keeper->context, &entry->id);
+    struct hm_version version = leases->version_of(leases->context, &entry->id);
     return entry->lease ? hm_version_newer(&version, &entry->lease->pushed) : version;
 }
 
 /* ---- entries ---- */
 
-static struct hm_lite_leases_entry *find_entry(const struct hm_lite_leases *keeper,
+static struct hm_lite_leases_entry *find_entry(const struct hm_lite_leases *leases,
                                                const struct hm_id *id)
 {
-    uint32_t at = HM_INDEX_FIND(&keeper->by_id, hm_hash_id(0, id), slot,
-                                hm_id_equal(&keeper->entries[slot].id, id));
-    return at == HM_INDEX_END ? NULL : &keeper->entries[at];
+    uint32_t at = HM_INDEX_FIND(&leases->by_id, hm_hash_id(0, id), slot,
+                                hm_id_equal(&leases->entries[slot].id, id));
+    return at == HM_INDEX_END ? NULL : &leases->entries[at];
 }
 
-static uint32_t *forgotten_of(struct hm_lite_leases *keeper, const struct hm_id *id)
+static uint32_t *forgotten_of(struct hm_lite_leases *leases, const struct hm_id *id)
 {
-    return &keeper->forgotten[hm_hash_id(0, id) % HM_LITE_LEASES_CROWDS];
+    return &leases->forgotten[hm_hash_id(0, id) % HM_LITE_LEASES_CROWDS];
 }
 
 /* Returns the challenge that a keepalive from this address must echo. It is sent only to that
- * address. It changes when an entry is deleted, and once per lease period, because a rogue
- * keeper could make a client sign keepalives in advance. `age` is 0 (current) or 1 (previous). */
-static uint64_t challenge_of(struct hm_lite_leases *keeper, const struct hm_id *id,
+ * address. It changes when an entry is deleted, and once per lease period, because a rogue lease
+ * holder could make a client sign keepalives in advance. `age` is 0 (current) or 1 (previous). */
+static uint64_t challenge_of(struct hm_lite_leases *leases, const struct hm_id *id,
                              const struct hm_addr *at, uint32_t age)
 {
-    const struct hm_lite_leases_entry *entry = find_entry(keeper, id);
-    uint32_t forgotten = entry ? entry->forgotten : *forgotten_of(keeper, id);
+    const struct hm_lite_leases_entry *entry = find_entry(leases, id);
+    uint32_t forgotten = entry ? entry->forgotten : *forgotten_of(leases, id);
     uint64_t round = (entry ? entry->round : 0) - age;
-    return hm_hash(hm_hash_id(keeper->seed + (round << 32) + forgotten, id),
+    return hm_hash(hm_hash_id(leases->seed + (round << 32) + forgotten, id),
                    (struct hm_bytes){at->ip, sizeof at->ip});
 }
 
-static bool has_challenge(struct hm_lite_leases *keeper, const struct hm_id *id,
+static bool has_challenge(struct hm_lite_leases *leases, const struct hm_id *id,
                           const struct hm_addr *at, const struct hm_keepalive *alive)
 {
-    return alive->challenge == challenge_of(keeper, id, at, 0) ||
-           alive->challenge == challenge_of(keeper, id, at, 1);
+    return alive->challenge == challenge_of(leases, id, at, 0) ||
+           alive->challenge == challenge_of(leases, id, at, 1);
 }
 
-static struct hm_lite_leases_entry *find_or_add(struct hm_lite_leases *keeper,
+static struct hm_lite_leases_entry *find_or_add(struct hm_lite_leases *leases,
                                                 const struct hm_id *id)
 {
-    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
-    if (entry || keeper->count >= LITES_MAX) {
+    struct hm_lite_leases_entry *entry = find_entry(leases, id);
+    if (entry || leases->count >= LITES_MAX) {
         return entry;
     }
-    hm_index_add(&keeper->by_id, hm_hash_id(0, id), (uint32_t)keeper->count);
-    entry = &HM_APPEND(keeper->entries, keeper->count);
-    *entry = (struct hm_lite_leases_entry){.id = *id, .forgotten = *forgotten_of(keeper, id)};
+    hm_index_add(&leases->by_id, hm_hash_id(0, id), (uint32_t)leases->count);
+    entry = &HM_APPEND(leases->entries, leases->count);
+    *entry = (struct hm_lite_leases_entry){.id = *id, .forgotten = *forgotten_of(leases, id)};
     return entry;
 }
 
 /* Removes an entry that has neither a log record nor a local lease. The last entry moves into
  * its slot. */
-static void forget_if_unused(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
+static void forget_if_unused(struct hm_lite_leases *leases, struct hm_lite_leases_entry *entry)
 {
     if (entry->recorded || entry->lease) {
         return;
     }
-    uint32_t slot = (uint32_t)(entry - keeper->entries);
-    uint32_t last = (uint32_t)keeper->count - 1;
-    hm_index_remove(&keeper->by_id, hm_hash_id(0, &entry->id), slot);
-    ++*forgotten_of(keeper, &entry->id);
-    *entry = keeper->entries[last];
-    hm_index_move(&keeper->by_id, hm_hash_id(0, &entry->id), last, slot);
-    keeper->count--;
+    uint32_t slot = (uint32_t)(entry - leases->entries);
+    uint32_t last = (uint32_t)leases->count - 1;
+    hm_index_remove(&leases->by_id, hm_hash_id(0, &entry->id), slot);
+    ++*forgotten_of(leases, &entry->id);
+    *entry = leases->entries[last];
+    hm_index_move(&leases->by_id, hm_hash_id(0, &entry->id), last, slot);
+    leases->count--;
 }
 
-static void set_due(struct hm_lite_leases *keeper, hm_ms at)
+static void set_due(struct hm_lite_leases *leases, hm_ms at)
 {
-    keeper->next_at = at < keeper->next_at ? at : keeper->next_at;
+    leases->next_at = at < leases->next_at ? at : leases->next_at;
 }
 
-static struct hm_lease *open_lease(struct hm_lite_leases *keeper,
+static struct hm_lease *open_lease(struct hm_lite_leases *leases,
                                    struct hm_lite_leases_entry *entry)
 {
     if (!entry->lease) {
         entry->lease = hm_alloc(1, sizeof *entry->lease);
         entry->lease->submit_at = HM_NEVER;
         entry->lease->push_at = HM_NEVER;
-        keeper->leases++;
+        leases->lease_count++;
     }
     entry->wanted = false;
     return entry->lease;
@@ -159,47 +159,47 @@ static struct hm_lease *open_lease(struct hm_lite_leases *keeper,
 
 /* ---- candidates ---- */
 
-static void review_entry(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
+static void review_entry(struct hm_lite_leases *leases, struct hm_lite_leases_entry *entry)
 {
-    if (!entry->recorded || entry->lease || !hm_lite_is_ours(keeper, entry)) {
+    if (!entry->recorded || entry->lease || !hm_lite_is_ours(leases, entry)) {
         entry->wanted = false;
     } else if (!entry->wanted) {
         entry->wanted = true;
-        hm_outbox_notify(&keeper->outbox, HM_LITE_LEASES_ADOPT, &(struct hm_peer){.id = entry->id},
+        hm_outbox_notify(&leases->outbox, HM_LITE_LEASES_ADOPT, &(struct hm_peer){.id = entry->id},
                          0);
     }
 }
 
-void hm_lite_leases_set_candidates(struct hm_lite_leases *keeper, hm_ms,
+void hm_lite_leases_set_candidates(struct hm_lite_leases *leases, hm_ms,
                                    const struct hm_peer *peers, size_t count)
 {
-    bool same = count == keeper->candidate_count;
+    bool same = count == leases->candidate_count;
     for (size_t i = 0; i < count && same; i++) {
-        same = hm_id_equal(&peers[i].id, &keeper->candidates[i].peer.id) &&
-               hm_addr_equal(&peers[i].addr, &keeper->candidates[i].peer.addr);
+        same = hm_id_equal(&peers[i].id, &leases->candidates[i].peer.id) &&
+               hm_addr_equal(&peers[i].addr, &leases->candidates[i].peer.addr);
     }
     if (same) {
         return; /* most membership changes do not affect the candidates */
     }
     struct hm_lite_leases_candidate *fresh = hm_alloc(count + 1, sizeof *fresh);
     for (size_t i = 0; i < count; i++) {
-        const struct hm_lite_leases_candidate *old = hm_lite_candidate(keeper, &peers[i].id);
+        const struct hm_lite_leases_candidate *old = hm_lite_candidate(leases, &peers[i].id);
         fresh[i] = (struct hm_lite_leases_candidate){peers[i], old && old->doubtful};
     }
-    hm_free(keeper->candidates);
-    keeper->candidates = fresh;
-    keeper->candidate_count = count;
-    for (size_t i = 0; i < keeper->count; i++) {
-        review_entry(keeper, &keeper->entries[i]);
+    hm_free(leases->candidates);
+    leases->candidates = fresh;
+    leases->candidate_count = count;
+    for (size_t i = 0; i < leases->count; i++) {
+        review_entry(leases, &leases->entries[i]);
     }
 }
 
-void hm_lite_leases_set_doubts(struct hm_lite_leases *keeper, const struct hm_id *ids, size_t count)
+void hm_lite_leases_set_doubts(struct hm_lite_leases *leases, const struct hm_id *ids, size_t count)
 {
-    for (size_t i = 0; i < keeper->candidate_count; i++) {
-        keeper->candidates[i].doubtful = false;
-        for (size_t at = 0; at < count && !keeper->candidates[i].doubtful; at++) {
-            keeper->candidates[i].doubtful = hm_id_equal(&ids[at], &keeper->candidates[i].peer.id);
+    for (size_t i = 0; i < leases->candidate_count; i++) {
+        leases->candidates[i].doubtful = false;
+        for (size_t at = 0; at < count && !leases->candidates[i].doubtful; at++) {
+            leases->candidates[i].doubtful = hm_id_equal(&ids[at], &leases->candidates[i].peer.id);
         }
     }
 }
@@ -214,42 +214,43 @@ struct reported {
     bool committed;
 };
 
-static void notify_client(struct hm_lite_leases *keeper, const struct hm_id *id,
+static void notify_client(struct hm_lite_leases *leases, const struct hm_id *id,
                           const struct hm_addr *addr, const struct reported *reported)
 {
-    struct hm_peer best[KEEPERS_PER_REPLY];
-    struct hm_address keepers[KEEPERS_PER_REPLY];
-    size_t count = hm_lite_leases_rank(keeper, id, best, KEEPERS_PER_REPLY);
-    /* Only the recorded keeper accepts a client from a new address, so always list that keeper. */
+    struct hm_peer best[HOLDERS_PER_REPLY];
+    struct hm_address lease_holders[HOLDERS_PER_REPLY];
+    size_t count = hm_lite_leases_rank(leases, id, best, HOLDERS_PER_REPLY);
+    /* Only the recorded lease holder accepts a client from a new address, so always list that lease
+     * holder. */
     const struct hm_lite_leases_entry *entry =
-        reported->status == HM_OK ? NULL : find_entry(keeper, id);
+        reported->status == HM_OK ? NULL : find_entry(leases, id);
     const struct hm_lite_leases_candidate *recorded =
-        entry && entry->recorded ? hm_lite_candidate(keeper, &entry->record.keeper) : NULL;
+        entry && entry->recorded ? hm_lite_candidate(leases, &entry->record.lease_holder) : NULL;
     if (recorded && !HM_FIND(best, count, one, hm_id_equal(&one->id, &recorded->peer.id))) {
         best[count - 1] = recorded->peer;
     }
     for (size_t i = 0; i < count; i++) {
-        keepers[i].addr = best[i].addr;
+        lease_holders[i].addr = best[i].addr;
     }
-    hm_outbox_send(&keeper->outbox, &(struct hm_peer){*id, *addr},
+    hm_outbox_send(&leases->outbox, &(struct hm_peer){*id, *addr},
                    &HM_MSG(keepalive_reply, .call = reported->call,
                            .status = (uint16_t)reported->status, .reason = reported->reason,
-                           .cluster = keeper->cluster,
-                           .challenge = challenge_of(keeper, id, addr, 0),
+                           .cluster = leases->cluster,
+                           .challenge = challenge_of(leases, id, addr, 0),
                            .version = reported->version, .committed = reported->committed,
-                           .keepers = keepers, .keepers_count = (uint32_t)count));
+                           .lease_holders = lease_holders, .lease_holders_count = (uint32_t)count));
 }
 
-static void notify_lease(struct hm_lite_leases *keeper, const struct hm_lite_leases_entry *entry,
+static void notify_lease(struct hm_lite_leases *leases, const struct hm_lite_leases_entry *entry,
                          enum hm_status status, struct hm_bytes reason)
 {
     const struct hm_lease *lease = entry->lease;
-    struct hm_version newest = newest_of(keeper, entry);
+    struct hm_version newest = newest_of(leases, entry);
     if (!lease->call) {
         return; /* the client has never contacted this node */
     }
     notify_client(
-        keeper, &entry->id, &lease->lite.addr,
+        leases, &entry->id, &lease->lite.addr,
         &(struct reported){.call = lease->call,
                            .status = status,
                            .reason = reason,
@@ -259,7 +260,7 @@ static void notify_lease(struct hm_lite_leases *keeper, const struct hm_lite_lea
 
 /* ---- pushes and log requests ---- */
 
-static void push_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
+static void push_lease(struct hm_lite_leases *leases, struct hm_lite_leases_entry *entry)
 {
     struct hm_lease *lease = entry->lease;
     HM_LOCAL(hm_buf, nothing);
@@ -271,11 +272,11 @@ static void push_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_entr
         message.push.state.config = hm_buf_view(&nothing);
     }
     lease->pushed = hm_version_newer(&lease->pushed, &lease->version);
-    hm_outbox_push(&keeper->outbox,
+    hm_outbox_push(&leases->outbox,
                    &(struct hm_effect){.kind = HM_EFFECT_APPLY, .peer.id = entry->id}, &message);
 }
 
-static void submit_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry)
+static void submit_lease(struct hm_lite_leases *leases, struct hm_lite_leases_entry *entry)
 {
     struct hm_lease *lease = entry->lease;
     HM_LOCAL(hm_arena, arena);
@@ -292,22 +293,22 @@ static void submit_lease(struct hm_lite_leases *keeper, struct hm_lite_leases_en
     }
     lease->submitted = true;
     lease->submit_at = HM_NEVER;
-    hm_outbox_push(&keeper->outbox,
+    hm_outbox_push(&leases->outbox,
                    &(struct hm_effect){
                        .kind = HM_EFFECT_APPLY, .peer.id = entry->id, .number = lease->version.seq},
                    &message);
 }
 
-static void submit_at(struct hm_lite_leases *keeper, struct hm_lease *lease, hm_ms at)
+static void submit_at(struct hm_lite_leases *leases, struct hm_lease *lease, hm_ms at)
 {
     if (!lease->submitted) {
         lease->submit_at = at;
-        set_due(keeper, at);
+        set_due(leases, at);
     }
 }
 
 /* Ends a lease. The removal is pushed to the consumers, so it also works without a quorum. */
-static void end_lease(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_leases_entry *entry,
+static void end_lease(struct hm_lite_leases *leases, hm_ms now, struct hm_lite_leases_entry *entry,
                       bool withdrawn)
 {
     struct hm_lease *lease = entry->lease;
@@ -316,17 +317,17 @@ static void end_lease(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_l
     lease->held = false;
     if (withdrawn) {
         lease->push_at = HM_NEVER;
-        push_lease(keeper, entry);
+        push_lease(leases, entry);
     } else {
         lease->push_at = now + ANSWER_MS;
-        set_due(keeper, lease->push_at);
+        set_due(leases, lease->push_at);
     }
-    submit_at(keeper, lease, now);
+    submit_at(leases, lease, now);
 }
 
 /* ---- invariants ---- */
 
-static void check_lease(const struct hm_lite_leases *keeper,
+static void check_lease(const struct hm_lite_leases *leases,
                         const struct hm_lite_leases_entry *entry)
 {
     const struct hm_lease *lease = entry->lease;
@@ -335,23 +336,23 @@ static void check_lease(const struct hm_lite_leases *keeper,
     HM_ASSERT(ends || !hm_version_is_newer(&lease->version, &lease->pushed));
     HM_ASSERT(ends || lease->push_at == HM_NEVER);
     HM_ASSERT(!lease->submitted || lease->submit_at == HM_NEVER); /* one request at a time */
-    HM_ASSERT(keeper->next_at <= lease->submit_at && keeper->next_at <= lease->push_at);
-    HM_ASSERT(ends || keeper->next_at <= lease->expires_at);
+    HM_ASSERT(leases->next_at <= lease->submit_at && leases->next_at <= lease->push_at);
+    HM_ASSERT(ends || leases->next_at <= lease->expires_at);
 }
 
 /* Asserts the invariants on a sample of the entries, after every input. */
-static void check_entries(const struct hm_lite_leases *keeper, hm_ms now)
+static void check_entries(const struct hm_lite_leases *leases, hm_ms now)
 {
-    HM_ASSERT(keeper->leases <= keeper->count && keeper->count <= LITES_MAX);
-    HM_ASSERT(keeper->by_id.used == keeper->count && keeper->records <= keeper->count);
-    for (size_t i = 0; i < hm_check_count(keeper->count); i++) {
+    HM_ASSERT(leases->lease_count <= leases->count && leases->count <= LITES_MAX);
+    HM_ASSERT(leases->by_id.used == leases->count && leases->records <= leases->count);
+    for (size_t i = 0; i < hm_check_count(leases->count); i++) {
         const struct hm_lite_leases_entry *entry =
-            &keeper->entries[hm_check_at(keeper->count, now, i)];
-        HM_ASSERT(find_entry(keeper, &entry->id) == entry);
+            &leases->entries[hm_check_at(leases->count, now, i)];
+        HM_ASSERT(find_entry(leases, &entry->id) == entry);
         HM_ASSERT(entry->recorded || entry->lease); /* unused entries are deleted */
         HM_ASSERT(!entry->wanted || (entry->recorded && !entry->lease));
         if (entry->lease) {
-            check_lease(keeper, entry);
+            check_lease(leases, entry);
         }
     }
 }
@@ -360,27 +361,27 @@ static void check_entries(const struct hm_lite_leases *keeper, hm_ms now)
 
 /* Returns the address at which other nodes reach a lite client. A client that connects over
  * loopback runs on this machine, so it is reachable at this node's address. */
-static struct hm_addr seen_at(const struct hm_lite_leases *keeper, const struct hm_addr *from)
+static struct hm_addr seen_at(const struct hm_lite_leases *leases, const struct hm_addr *from)
 {
     const struct hm_lite_leases_candidate *self =
         hm_addr_reach(from) == HM_REACH_MACHINE
-            ? HM_FIND(keeper->candidates, keeper->candidate_count, one,
-                      hm_id_equal(&one->peer.id, &keeper->self))
+            ? HM_FIND(leases->candidates, leases->candidate_count, one,
+                      hm_id_equal(&one->peer.id, &leases->self))
             : NULL;
     return self ? self->peer.addr : *from;
 }
 
 /* Updates the lease from a keepalive. Returns true if the consumers must be notified. */
-static bool handle_keepalive(struct hm_lite_leases *keeper, hm_ms now,
+static bool handle_keepalive(struct hm_lite_leases *leases, hm_ms now,
                              struct hm_lite_leases_entry *entry, const struct hm_peer *from,
                              const struct hm_lite_key *key, const struct hm_keepalive *alive,
                              struct hm_bytes config)
 {
-    struct hm_lease *lease = open_lease(keeper, entry);
+    struct hm_lease *lease = open_lease(leases, entry);
     struct hm_lite lite = {.id = entry->id,
                            .name = alive->name,
                            .addr = from->addr,
-                           .keeper = keeper->self,
+                           .lease_holder = leases->self,
                            .lease_ms = alive->lease_ms,
                            .key = *key};
     bool moved = !hm_addr_same_ip(&lite.addr, &lease->lite.addr) ||
@@ -398,19 +399,19 @@ static bool handle_keepalive(struct hm_lite_leases *keeper, hm_ms now,
     lease->call = alive->call;
     lease->withdrawn = false;
     lease->push_at = HM_NEVER;
-    set_due(keeper, lease->expires_at);
+    set_due(leases, lease->expires_at);
     if (news) {
         hm_bytes_free(lease->config);
         lease->config = hm_bytes_copy(config);
         lease->version = alive->version;
     }
     if (news || moved || entry->braked) {
-        submit_at(keeper, lease, now);
+        submit_at(leases, lease, now);
     }
     return news;
 }
 
-static void refuse_second(struct hm_lite_leases *keeper, const struct hm_peer *second,
+static void refuse_second(struct hm_lite_leases *leases, const struct hm_peer *second,
                           uint64_t call, const struct hm_name *name, const struct hm_addr *first)
 {
     char reason[256];
@@ -419,15 +420,15 @@ static void refuse_second(struct hm_lite_leases *keeper, const struct hm_peer *s
              "client moved from there, wait; otherwise use a different --name, or pass every "
              "--service to one process",
              name->text, HM_ADDR_TEXT(first));
-    notify_client(keeper, &second->id, &second->addr,
+    notify_client(leases, &second->id, &second->addr,
                   &(struct reported){
                       .call = call, .status = HM_NAME_TAKEN, .reason = hm_bytes_of_text(reason)});
 }
 
-/* Notifies the previous holder that another process on the device has taken the lease. If the
- * previous holder is still running, it responds with a later version, and the other process is
+/* Notifies the previous process that another process on the device has taken the lease. If the
+ * previous process is still running, it responds with a later version, and the other process is
  * rejected as a duplicate. */
-static void notify_former_holder(struct hm_lite_leases *keeper, const struct hm_lease *lease,
+static void notify_former_holder(struct hm_lite_leases *leases, const struct hm_lease *lease,
                                  const struct hm_peer *from, const struct hm_keepalive *alive)
 {
     if (!lease || !lease->call || hm_version_is_end(&lease->version) ||
@@ -437,10 +438,10 @@ static void notify_former_holder(struct hm_lite_leases *keeper, const struct hm_
     }
     struct hm_peer former = {from->id, lease->lite.addr};
     if (alive->cluster) {
-        refuse_second(keeper, &former, lease->call, &alive->name, &from->addr);
+        refuse_second(leases, &former, lease->call, &alive->name, &from->addr);
     } else {
         notify_client(
-            keeper, &former.id, &former.addr,
+            leases, &former.id, &former.addr,
             &(struct reported){.call = lease->call, .status = HM_STALE, .version = alive->version});
     }
 }
@@ -457,53 +458,53 @@ static const char *what_it_lacks(const struct hm_lite_leases_entry *entry,
                : "";
 }
 
-static enum hm_status keep_lite_host(struct hm_lite_leases *keeper, hm_ms now,
+static enum hm_status keep_lite_host(struct hm_lite_leases *leases, hm_ms now,
                                      const struct hm_peer *from, const struct hm_lite_key *key,
                                      const struct hm_keepalive *alive, struct hm_bytes config)
 {
-    struct hm_lite_leases_entry *entry = keeper->count - keeper->records < UNRECORDED_MAX
-                                             ? find_or_add(keeper, &from->id)
-                                             : find_entry(keeper, &from->id);
+    struct hm_lite_leases_entry *entry = leases->count - leases->records < UNRECORDED_MAX
+                                             ? find_or_add(leases, &from->id)
+                                             : find_entry(leases, &from->id);
     struct reported reported = {.call = alive->call, .status = HM_FULL};
     if (!entry) {
         reported.reason = hm_bytes_of_text("this node has reached its limit of lite clients");
-        notify_client(keeper, &from->id, &from->addr, &reported);
+        notify_client(leases, &from->id, &from->addr, &reported);
         return HM_FULL;
     }
     if (hm_lite_keepalive_is_second(entry->lease, alive)) {
-        refuse_second(keeper, from, alive->call, &alive->name, &entry->lease->lite.addr);
+        refuse_second(leases, from, alive->call, &alive->name, &entry->lease->lite.addr);
         return HM_NAME_TAKEN;
     }
-    struct hm_version newest = newest_of(keeper, entry);
+    struct hm_version newest = newest_of(leases, entry);
     if (hm_lite_keepalive_is_stale(entry->lease, &newest, alive, config)) {
         reported = (struct reported){.call = alive->call, .status = HM_STALE, .version = newest};
         if (entry->lease) {
             entry->lease->lite.addr = from->addr;
         }
-        notify_client(keeper, &from->id, &from->addr, &reported);
-        forget_if_unused(keeper, entry);
+        notify_client(leases, &from->id, &from->addr, &reported);
+        forget_if_unused(leases, entry);
         return HM_STALE;
     }
-    notify_former_holder(keeper, entry->lease, from, alive);
+    notify_former_holder(leases, entry->lease, from, alive);
     const char *lack = what_it_lacks(entry, alive);
-    if (handle_keepalive(keeper, now, entry, from, key, alive, config) && !alive->withdraw) {
-        push_lease(keeper, entry);
+    if (handle_keepalive(leases, now, entry, from, key, alive, config) && !alive->withdraw) {
+        push_lease(leases, entry);
     }
     if (alive->withdraw) {
-        end_lease(keeper, now, entry, true);
+        end_lease(leases, now, entry, true);
     }
-    notify_lease(keeper, entry, HM_OK, hm_bytes_of_text(lack));
+    notify_lease(leases, entry, HM_OK, hm_bytes_of_text(lack));
     return HM_OK;
 }
 
 /* Returns a lite client's address from its lease or log record. Returns an unset address if the
  * client is unknown or its lease has ended, even if the removal brake retains it. */
-static struct hm_addr address_of(const struct hm_lite_leases *keeper,
+static struct hm_addr address_of(const struct hm_lite_leases *leases,
                                  const struct hm_lite_leases_entry *entry)
 {
     const struct hm_lease *lease = entry ? entry->lease : NULL;
     struct hm_version version = lease   ? lease->version
-                                : entry ? newest_of(keeper, entry)
+                                : entry ? newest_of(leases, entry)
                                         : (struct hm_version){0, 1};
     bool has_ended = hm_version_is_end(&version) || entry->braked;
     return has_ended ? (struct hm_addr){0} : lease ? lease->lite.addr : entry->record.addr;
@@ -511,20 +512,20 @@ static struct hm_addr address_of(const struct hm_lite_leases *keeper,
 
 /* Returns HM_DENIED if the client's key did not sign the keepalive, or HM_BUSY if the rate limit
  * is reached. The limit keeps a flood from starving the node or its existing clients. */
-static enum hm_status check_signature(struct hm_lite_leases *keeper, hm_ms now,
+static enum hm_status check_signature(struct hm_lite_leases *leases, hm_ms now,
                                       const struct hm_id *id, const struct hm_message *message,
                                       const struct hm_endorsement *endorsement)
 {
-    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(leases, id);
     bool is_due = entry && entry->recorded && now >= entry->check_at;
-    if (now >= keeper->checks_until) {
-        keeper->checks_until = now + CHECKS_MS;
-        keeper->checks = 0;
+    if (now >= leases->checks_until) {
+        leases->checks_until = now + CHECKS_MS;
+        leases->checks = 0;
     }
-    if (keeper->checks >= (is_due ? CHECKS_MAX : CHECKS_ANYBODY_MAX)) {
+    if (leases->checks >= (is_due ? CHECKS_MAX : CHECKS_ANYBODY_MAX)) {
         return HM_BUSY;
     }
-    keeper->checks++;
+    leases->checks++;
     if (is_due) {
         entry->check_at = now + CHECK_AGAIN_MS;
     }
@@ -539,7 +540,7 @@ static enum hm_status check_signature(struct hm_lite_leases *keeper, hm_ms now,
     return is_own_key && hm_endorsement_is_signed(&wanted) ? HM_OK : HM_DENIED;
 }
 
-/* The address and duration of an adopted lease come from another keeper. A signed keepalive
+/* The address and duration of an adopted lease come from another lease holder. A signed keepalive
  * overrides them once the old address has been inactive for the keepalive's lease duration and
  * at least HEARSAY_MS. The wait guards against a clone whose original has a longer interval. */
 static bool is_outweighed(const struct hm_lite_leases_entry *entry, hm_ms now,
@@ -550,7 +551,7 @@ static bool is_outweighed(const struct hm_lite_leases_entry *entry, hm_ms now,
            now + lease->lite.lease_ms >= lease->expires_at + hm_max(alive->lease_ms, HEARSAY_MS);
 }
 
-enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
+enum hm_status hm_lite_leases_input(struct hm_lite_leases *leases, hm_ms now,
                                     const struct hm_peer *from, const struct hm_message *message,
                                     const struct hm_endorsement *endorsement)
 {
@@ -560,40 +561,40 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
     const struct hm_keepalive *alive = &message->keepalive;
     struct reported reported = {.call = alive->call, .status = HM_OK};
     HM_LOCAL(hm_buf, config);
-    struct hm_addr seen = seen_at(keeper, &from->addr);
+    struct hm_addr seen = seen_at(leases, &from->addr);
     const char *problem = hm_lite_keepalive_read(alive, &seen, &config);
-    const struct hm_lite_leases_entry *entry = find_entry(keeper, &from->id);
+    const struct hm_lite_leases_entry *entry = find_entry(leases, &from->id);
     /* A client that changed its address proves this by echoing the challenge sent to the old
      * address. Other senders must wait for the lease to end, because any host can learn the id. */
-    struct hm_addr at = address_of(keeper, entry);
+    struct hm_addr at = address_of(leases, entry);
     bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr) &&
                         !is_outweighed(entry, now, alive);
-    bool has_moved = is_elsewhere && has_challenge(keeper, &from->id, &at, alive);
+    bool has_moved = is_elsewhere && has_challenge(leases, &from->id, &at, alive);
     char reason[128];
     if (problem) {
         reported.status = HM_BAD_ARGUMENT;
         reported.reason = hm_bytes_of_text(problem);
-    } else if (alive->cluster && alive->cluster != keeper->cluster) {
+    } else if (alive->cluster && alive->cluster != leases->cluster) {
         reported.status = HM_WRONG_CLUSTER;
         snprintf(reason, sizeof reason,
                  "the lite client belongs to cluster %016llx, but this is cluster %016llx",
-                 (unsigned long long)alive->cluster, (unsigned long long)keeper->cluster);
+                 (unsigned long long)alive->cluster, (unsigned long long)leases->cluster);
         reported.reason = hm_bytes_of_text(reason);
-    } else if (!hm_lite_candidate(keeper, &keeper->self)) {
+    } else if (!hm_lite_candidate(leases, &leases->self)) {
         reported.status = HM_NOT_LEADER;
     } else if (is_elsewhere && !entry->lease &&
-               (hm_lite_candidate(keeper, &entry->record.keeper) ||
-                !hm_lite_is_ours(keeper, entry))) {
-        reported.status = HM_NOT_READY; /* the client tries other nodes to find its keeper */
+               (hm_lite_candidate(leases, &entry->record.lease_holder) ||
+                !hm_lite_is_ours(leases, entry))) {
+        reported.status = HM_NOT_READY; /* the client tries other nodes to find its lease holder */
     } else if (has_moved && hm_lite_keepalive_is_repeated(entry->lease, alive)) {
         return HM_REPLAYED; /* no reply: the real client sends its next keepalive */
-    } else if (!has_moved && !has_challenge(keeper, &from->id, &from->addr, alive)) {
+    } else if (!has_moved && !has_challenge(leases, &from->id, &from->addr, alive)) {
         reported.status = HM_REPLAYED;
     } else if (is_elsewhere && !has_moved) {
-        refuse_second(keeper, from, alive->call, &alive->name, &at);
+        refuse_second(leases, from, alive->call, &alive->name, &at);
         return HM_NAME_TAKEN;
     } else if (hm_lite_id_has_key(&from->id)) {
-        reported.status = check_signature(keeper, now, &from->id, message, endorsement);
+        reported.status = check_signature(leases, now, &from->id, message, endorsement);
         reported.reason =
             hm_bytes_of_text("the keepalive is not signed with this lite client's key");
     }
@@ -601,198 +602,198 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
     if (status == HM_OK) {
         struct hm_lite_key key =
             hm_lite_key_of(endorsement ? endorsement->signer : (struct hm_bytes){0});
-        status = keep_lite_host(keeper, now, from, &key, alive, hm_buf_view(&config));
+        status = keep_lite_host(leases, now, from, &key, alive, hm_buf_view(&config));
     } else if (status != HM_BUSY) {
-        notify_client(keeper, &from->id, &from->addr, &reported);
+        notify_client(leases, &from->id, &from->addr, &reported);
     }
-    check_entries(keeper, now);
+    check_entries(leases, now);
     return status;
 }
 
-/* ---- updates from the log and other keepers ---- */
+/* ---- updates from the log and other lease holders ---- */
 
-void hm_lite_leases_recorded(struct hm_lite_leases *keeper, hm_ms now, const struct hm_lite *lite,
+void hm_lite_leases_recorded(struct hm_lite_leases *leases, hm_ms now, const struct hm_lite *lite,
                              const struct hm_version *version)
 {
-    struct hm_lite_leases_entry *entry = find_or_add(keeper, &lite->id);
+    struct hm_lite_leases_entry *entry = find_or_add(leases, &lite->id);
     if (!entry) {
         return;
     }
     struct hm_lease *lease = entry->lease;
-    keeper->records += !entry->recorded;
+    leases->records += !entry->recorded;
     entry->recorded = true;
     entry->record = *lite;
     if (lease && lease->is_unverified && !lease->call && !hm_version_is_end(&lease->version)) {
-        free_lease(keeper, entry); /* adopt it again from the verified record */
-    } else if (lease && hm_id_equal(&lite->keeper, &keeper->self)) {
+        free_lease(leases, entry); /* adopt it again from the verified record */
+    } else if (lease && hm_id_equal(&lite->lease_holder, &leases->self)) {
         bool news = hm_version_is_newer(version, &lease->committed);
         lease->committed = hm_version_newer(&lease->committed, version);
         if (news && !hm_version_is_end(&lease->version)) {
-            notify_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
+            notify_lease(leases, entry, HM_OK, (struct hm_bytes){0});
         }
     } else if (lease && !lease->submitted && lease->submit_at == HM_NEVER) {
-        free_lease(keeper, entry); /* the log records another keeper now */
+        free_lease(leases, entry); /* the log records another lease holder now */
     }
-    review_entry(keeper, entry);
-    check_entries(keeper, now);
+    review_entry(leases, entry);
+    check_entries(leases, now);
 }
 
-void hm_lite_leases_braked(struct hm_lite_leases *keeper, const struct hm_id *id, bool braked)
+void hm_lite_leases_braked(struct hm_lite_leases *leases, const struct hm_id *id, bool braked)
 {
-    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(leases, id);
     if (entry) {
         entry->braked = braked;
     }
 }
 
-void hm_lite_leases_gone(struct hm_lite_leases *keeper, hm_ms now, const struct hm_id *id,
+void hm_lite_leases_gone(struct hm_lite_leases *leases, hm_ms now, const struct hm_id *id,
                          bool withdrew)
 {
-    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(leases, id);
     if (!entry) {
         return;
     }
     struct hm_lease *lease = entry->lease;
-    keeper->records -= entry->recorded;
+    leases->records -= entry->recorded;
     entry->recorded = false;
     entry->braked = false;
     entry->wanted = false;
     if (lease && hm_version_is_end(&lease->version)) {
-        notify_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
-        free_lease(keeper, entry);
+        notify_lease(leases, entry, HM_OK, (struct hm_bytes){0});
+        free_lease(leases, entry);
     } else if (lease && withdrew && hm_version_is_same(&lease->version, &lease->committed)) {
-        free_lease(keeper, entry);     /* the lite host withdrew the version that this lease has */
+        free_lease(leases, entry);     /* the lite host withdrew the version that this lease has */
     } else if (lease && lease->call) { /* the client is still sending keepalives */
         lease->committed = (struct hm_version){0};
-        push_lease(keeper, entry); /* consumers dropped the config together with the record */
-        submit_at(keeper, lease, now);
+        push_lease(leases, entry); /* consumers dropped the config together with the record */
+        submit_at(leases, lease, now);
     } else {
         /* No keepalive has arrived since the adoption, so accept the log's decision. */
-        free_lease(keeper, entry);
+        free_lease(leases, entry);
     }
-    forget_if_unused(keeper, entry);
-    check_entries(keeper, now);
+    forget_if_unused(leases, entry);
+    check_entries(leases, now);
 }
 
-/* Returns true if this node keeps the lease after another node pushed a newer version. If that
- * node is the new keeper, the log will record it. If it failed before that, no other node would
+/* Returns true if this node keeps the lease after another node pushed a newer version. If that node
+ * is the new lease holder, the log will record it. If it failed before that, no other node would
  * expire the lease. */
-static bool stays_ours(const struct hm_lite_leases *keeper,
+static bool stays_ours(const struct hm_lite_leases *leases,
                        const struct hm_lite_leases_entry *entry)
 {
     return entry->recorded && !hm_version_is_end(&entry->lease->version) &&
-           hm_lite_is_ours(keeper, entry);
+           hm_lite_is_ours(leases, entry);
 }
 
-void hm_lite_leases_pushed(struct hm_lite_leases *keeper, hm_ms now,
+void hm_lite_leases_pushed(struct hm_lite_leases *leases, hm_ms now,
                            const struct hm_host_state *state)
 {
-    struct hm_lite_leases_entry *entry = find_entry(keeper, &state->host);
+    struct hm_lite_leases_entry *entry = find_entry(leases, &state->host);
     struct hm_lease *lease = entry ? entry->lease : NULL;
     if (!lease || !hm_version_is_newer(&state->version, &lease->pushed)) {
         return; /* no local lease, or this node's own push */
     }
     if (hm_version_is_end(&state->version)) {
-        /* The previous keeper, unaware of this lease, pushed a removal. The client must send a
-         * new version. */
-        notify_lease(keeper, entry, HM_STALE, (struct hm_bytes){0});
-    } else if (!lease->submitted && !stays_ours(keeper, entry)) {
-        free_lease(keeper, entry);
-        forget_if_unused(keeper, entry);
+        /* The previous lease holder, unaware of this lease, pushed a removal. The client must send
+         * a new version. */
+        notify_lease(leases, entry, HM_STALE, (struct hm_bytes){0});
+    } else if (!lease->submitted && !stays_ours(leases, entry)) {
+        free_lease(leases, entry);
+        forget_if_unused(leases, entry);
     }
-    check_entries(keeper, now);
+    check_entries(leases, now);
 }
 
-void hm_lite_leases_adopt(struct hm_lite_leases *keeper, hm_ms now,
+void hm_lite_leases_adopt(struct hm_lite_leases *leases, hm_ms now,
                           const struct hm_host_state *state, const struct hm_version *committed)
 {
-    struct hm_lite_leases_entry *entry = find_entry(keeper, &state->host);
+    struct hm_lite_leases_entry *entry = find_entry(leases, &state->host);
     if (!entry || !entry->wanted || entry->lease || !entry->recorded) {
         return;
     }
-    struct hm_lease *lease = open_lease(keeper, entry);
+    struct hm_lease *lease = open_lease(leases, entry);
     lease->lite = entry->record;
-    lease->lite.keeper = keeper->self;
+    lease->lite.lease_holder = leases->self;
     lease->version = lease->pushed = state->version;
     lease->config = hm_bytes_copy(state->config);
     lease->expires_at = now + lease->lite.lease_ms;
-    set_due(keeper, lease->expires_at);
+    set_due(leases, lease->expires_at);
     lease->is_unverified = committed == NULL;
-    if (committed && hm_id_equal(&entry->record.keeper, &keeper->self)) {
+    if (committed && hm_id_equal(&entry->record.lease_holder, &leases->self)) {
         lease->committed = *committed;
     }
     if (committed && hm_version_is_newer(&lease->version, &lease->committed)) {
-        submit_at(keeper, lease, now);
+        submit_at(leases, lease, now);
     }
-    check_entries(keeper, now);
+    check_entries(leases, now);
 }
 
 /* Drops a lease that the log rejected, and notifies the client. If the lease had already ended,
- * the client is not notified, because it may have moved to another keeper. */
-static void refuse_lite_host(struct hm_lite_leases *keeper, struct hm_lite_leases_entry *entry,
+ * the client is not notified, because it may have moved to another lease holder. */
+static void refuse_lite_host(struct hm_lite_leases *leases, struct hm_lite_leases_entry *entry,
                              enum hm_status status, struct hm_bytes reason)
 {
     if (!hm_version_is_end(&entry->lease->version)) {
-        notify_lease(keeper, entry, status, reason);
+        notify_lease(leases, entry, status, reason);
     }
-    free_lease(keeper, entry);
-    review_entry(keeper, entry); /* the voter may be behind: is this node still responsible? */
-    forget_if_unused(keeper, entry);
+    free_lease(leases, entry);
+    review_entry(leases, entry); /* the voter may be behind: is this node still responsible? */
+    forget_if_unused(leases, entry);
 }
 
-void hm_lite_leases_submitted(struct hm_lite_leases *keeper, hm_ms now, const struct hm_id *id,
+void hm_lite_leases_submitted(struct hm_lite_leases *leases, hm_ms now, const struct hm_id *id,
                               const struct hm_version *version, enum hm_status status,
                               struct hm_bytes reason)
 {
-    struct hm_lite_leases_entry *entry = find_entry(keeper, id);
+    struct hm_lite_leases_entry *entry = find_entry(leases, id);
     struct hm_lease *lease = entry ? entry->lease : NULL;
     if (!lease) {
         return;
     }
     lease->submitted = false;
     if (!hm_version_is_same(&lease->version, version)) {
-        submit_at(keeper, lease, now); /* the lease has changed since the request */
+        submit_at(leases, lease, now); /* the lease has changed since the request */
         return;
     }
     switch (status) {
     case HM_OK:
         if (hm_version_is_end(version)) {
-            free_lease(keeper, entry);
-            forget_if_unused(keeper, entry);
+            free_lease(leases, entry);
+            forget_if_unused(leases, entry);
             break;
         }
         lease->committed = hm_version_newer(&lease->committed, version);
-        notify_lease(keeper, entry, HM_OK, reason);
+        notify_lease(leases, entry, HM_OK, reason);
         break;
     case HM_STALE:
     case HM_NAME_TAKEN:
     case HM_EXISTS:
     case HM_DENIED:
     case HM_BAD_ARGUMENT:
-        if (status != HM_STALE && !lease->call && stays_ours(keeper, entry)) {
+        if (status != HM_STALE && !lease->call && stays_ours(leases, entry)) {
             /* Retry, because adopting the lease again would reset its expiry. */
-            submit_at(keeper, lease, now + RETRY_MS);
+            submit_at(leases, lease, now + RETRY_MS);
         } else {
-            refuse_lite_host(keeper, entry, status, reason);
+            refuse_lite_host(leases, entry, status, reason);
         }
         break;
     default:
-        submit_at(keeper, lease, now + RETRY_MS);
+        submit_at(leases, lease, now + RETRY_MS);
         break;
     }
-    check_entries(keeper, now);
+    check_entries(leases, now);
 }
 
 /* ---- time ---- */
 
 /* Returns true if more than half of the local leases, and at least LAPSED_MIN, expired recently.
  * They are a random sample of all clients, so a network failure is the likely cause. */
-static bool too_many_lapse(const struct hm_lite_leases *keeper, hm_ms now)
+static bool too_many_lapse(const struct hm_lite_leases *leases, hm_ms now)
 {
     size_t lapsed = 0;
     size_t living = 0;
-    for (size_t i = 0; i < keeper->count; i++) {
-        const struct hm_lease *lease = keeper->entries[i].lease;
+    for (size_t i = 0; i < leases->count; i++) {
+        const struct hm_lease *lease = leases->entries[i].lease;
         bool ended = lease && hm_version_is_end(&lease->version);
         lapsed += ended && !lease->withdrawn && now < lease->expires_at + LAPSED_TOGETHER_MS;
         living += lease && !ended;
@@ -800,7 +801,7 @@ static bool too_many_lapse(const struct hm_lite_leases *keeper, hm_ms now)
     return lapsed >= LAPSED_MIN && lapsed > living;
 }
 
-static void push_end(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_leases_entry *entry,
+static void push_end(struct hm_lite_leases *leases, hm_ms now, struct hm_lite_leases_entry *entry,
                      bool too_many)
 {
     struct hm_lease *lease = entry->lease;
@@ -809,52 +810,52 @@ static void push_end(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_le
         lease->push_at = now + BRAKE_MS;
     } else {
         lease->push_at = HM_NEVER;
-        push_lease(keeper, entry);
+        push_lease(leases, entry);
     }
 }
 
-static void tick_lease(struct hm_lite_leases *keeper, hm_ms now, struct hm_lite_leases_entry *entry,
+static void tick_lease(struct hm_lite_leases *leases, hm_ms now, struct hm_lite_leases_entry *entry,
                        bool too_many)
 {
     struct hm_lease *lease = entry->lease;
     if (!hm_version_is_end(&lease->version) && now >= lease->expires_at) {
-        bool moved = entry->recorded && !hm_lite_is_ours(keeper, entry) && !lease->submitted;
+        bool moved = entry->recorded && !hm_lite_is_ours(leases, entry) && !lease->submitted;
         if (moved) {
-            free_lease(keeper, entry);
+            free_lease(leases, entry);
             return;
         }
-        hm_outbox_notify(&keeper->outbox, HM_LITE_LEASES_EXPIRED,
+        hm_outbox_notify(&leases->outbox, HM_LITE_LEASES_EXPIRED,
                          &(struct hm_peer){.id = entry->id}, 0);
-        end_lease(keeper, now, entry, false);
+        end_lease(leases, now, entry, false);
     }
     if (now >= lease->push_at) {
-        push_end(keeper, now, entry, too_many);
+        push_end(leases, now, entry, too_many);
     }
     if (now >= lease->submit_at) {
-        submit_lease(keeper, entry);
+        submit_lease(leases, entry);
     }
-    set_due(keeper, lease->submit_at);
-    set_due(keeper, lease->push_at);
-    set_due(keeper, hm_version_is_end(&lease->version) ? HM_NEVER : lease->expires_at);
+    set_due(leases, lease->submit_at);
+    set_due(leases, lease->push_at);
+    set_due(leases, hm_version_is_end(&lease->version) ? HM_NEVER : lease->expires_at);
 }
 
-void hm_lite_leases_tick(struct hm_lite_leases *keeper, hm_ms now)
+void hm_lite_leases_tick(struct hm_lite_leases *leases, hm_ms now)
 {
-    if (now < keeper->next_at) {
+    if (now < leases->next_at) {
         return;
     }
-    bool too_many = too_many_lapse(keeper, now);
-    keeper->next_at = HM_NEVER;
-    for (size_t i = keeper->count; i-- > 0;) {
-        if (keeper->entries[i].lease) {
-            tick_lease(keeper, now, &keeper->entries[i], too_many);
-            forget_if_unused(keeper, &keeper->entries[i]);
+    bool too_many = too_many_lapse(leases, now);
+    leases->next_at = HM_NEVER;
+    for (size_t i = leases->count; i-- > 0;) {
+        if (leases->entries[i].lease) {
+            tick_lease(leases, now, &leases->entries[i], too_many);
+            forget_if_unused(leases, &leases->entries[i]);
         }
     }
-    check_entries(keeper, now);
+    check_entries(leases, now);
 }
 
-hm_ms hm_lite_leases_deadline(const struct hm_lite_leases *keeper)
+hm_ms hm_lite_leases_deadline(const struct hm_lite_leases *leases)
 {
-    return keeper->next_at;
+    return leases->next_at;
 }

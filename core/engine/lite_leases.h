@@ -1,23 +1,23 @@
 /* Leases of lite clients. A lite client is a device or container that is not a member, but sends
- * periodic keepalives to one member, its keeper. The keeper is chosen among the candidates by
- * rendezvous hashing (Thaler, Ravishankar 1998), so the load is even and only the clients of a
- * failed keeper move.
+ * periodic keepalives to one member, its lease holder. The lease holder is chosen among the
+ * candidates by rendezvous hashing (Thaler, Ravishankar 1998), so the load is even and only the
+ * clients of a failed lease holder move.
  *
- * The keeper owns the lease. It pushes the client's config to the consumers, and submits a log
- * entry that records the client and its keeper. The versions of a live client have an even seq.
- * The next odd seq marks the client as gone. A keepalive with a higher version revives the
- * client, with or without a quorum.
+ * The lease holder pushes the client's config to the consumers, and submits a log entry that
+ * records the client and its lease holder. The versions of a live client have an even seq. The next
+ * odd seq marks the client as gone. A keepalive with a higher version revives the client, with or
+ * without a quorum.
  *
- * A client that deregisters is removed immediately. When a lease expires, the keeper submits the
- * expiry to the log first, because the removal brake may retain the client if many leases expire
- * together. If the log does not respond, the client is removed after 1 second. That timeout is
- * 30 seconds if at least three, and more than half, of this keeper's leases have expired.
+ * A client that deregisters is removed immediately. When a lease expires, the lease holder submits
+ * the expiry to the log first, because the removal brake may retain the client if many leases
+ * expire together. If the log does not respond, the client is removed after 1 second. That timeout
+ * is 30 seconds if at least three, and more than half, of this lease holder's leases have expired.
  *
- * All members learn the keeper from the log. When the keeper is no longer a candidate, the
- * next-ranked candidate adopts the lease for its full duration.
+ * All members learn the lease holder from the log. When the lease holder is no longer a candidate,
+ * the next-ranked candidate adopts the lease for its full duration.
  *
  * A client whose id is derived from a key (hm_lite_id_of) signs its keepalives, including the
- * challenge, which is valid for one keeper and one address.
+ * challenge, which is valid for one lease holder and one address.
  *
  * SEND: keepalive_reply. APPLY: `message` is a push for the other consumers, or a request_keep
  * or request_lapse for the log, whose result goes to hm_lite_leases_submitted. NOTIFY: enum
@@ -32,7 +32,7 @@
 #define HM_LITE_LEASES_CROWDS 64u
 
 enum hm_lite_leases_notice {
-    /* The lite client peer.id has no keeper and this node is now responsible. Call
+    /* The lite client peer.id has no lease holder and this node is now responsible. Call
      * hm_lite_leases_adopt. */
     HM_LITE_LEASES_ADOPT = 1,
     HM_LITE_LEASES_EXPIRED, /* the lease of the lite client peer.id expired */
@@ -45,7 +45,7 @@ struct hm_lite_leases_candidate {
 
 /* A lease held by this node. */
 struct hm_lease {
-    struct hm_lite lite;       /* the record to commit, with this node as keeper */
+    struct hm_lite lite;       /* the record to commit, with this node as lease holder */
     struct hm_version version; /* even seq: alive; odd seq: the lease has ended */
     struct hm_bytes config;    /* message host_config; owned */
     /* Number of the last keepalive, or 0 if none was received. A keepalive with this number or a
@@ -59,7 +59,7 @@ struct hm_lease {
      * the removal was pushed. */
     hm_ms push_at;
     struct hm_version pushed;    /* newest version that this node pushed or adopted */
-    struct hm_version committed; /* version in the log with this node as keeper; zero: none */
+    struct hm_version committed; /* version in the log with this node as lease holder; zero: none */
     bool submitted;              /* a log request is in flight */
     hm_ms submit_at;             /* time of the next log request; HM_NEVER: none is needed */
 };
@@ -75,7 +75,7 @@ struct hm_lite_leases_entry {
     struct hm_lite record; /* the committed record */
     /* The removal brake retains this expired client. Its next keepalive is submitted to the log. */
     bool braked;
-    struct hm_lease *lease; /* NULL if this node is not the keeper */
+    struct hm_lease *lease; /* NULL if this node is not the lease holder */
     bool wanted;            /* HM_LITE_LEASES_ADOPT was notified */
     hm_ms check_at;         /* from this time on, checking the client's signature has priority */
 };
@@ -96,67 +96,67 @@ struct hm_lite_leases {
     struct hm_lite_leases_entry *entries; /* array without gaps */
     size_t count;
     struct hm_index by_id; /* hm_hash_id(0, id) -> slot in `entries` */
-    size_t leases;
+    size_t lease_count;
     size_t records;     /* number of entries that are `recorded` */
     hm_ms checks_until; /* end of the rate limit period for signature `checks` */
     uint32_t checks;
     hm_ms next_at; /* next deadline; no lease has an earlier timer */
 };
 
-/* Initializes the keeper. `seed` must differ on every start. A keepalive is valid only if it
+/* Initializes the lease table. `seed` must differ on every start. A keepalive is valid only if it
  * echoes a challenge derived from the seed, so a keepalive recorded before a restart cannot be
  * replayed. Deleting a client's entry likewise changes the challenge for all unknown clients in
  * its bucket. */
-void hm_lite_leases_init(struct hm_lite_leases *keeper, const struct hm_id *self, uint64_t seed,
+void hm_lite_leases_init(struct hm_lite_leases *leases, const struct hm_id *self, uint64_t seed,
                          hm_lite_leases_version *version_of, void *context);
-void hm_lite_leases_fini(struct hm_lite_leases *keeper);
+void hm_lite_leases_fini(struct hm_lite_leases *leases);
 /* Sets the cluster id that is sent to lite clients. 0 means that there is no id yet. */
-void hm_lite_leases_set_cluster(struct hm_lite_leases *keeper, uint64_t cluster);
+void hm_lite_leases_set_cluster(struct hm_lite_leases *leases, uint64_t cluster);
 
-/* Replaces the candidates, which are the members eligible as keepers, including this node if
+/* Replaces the candidates, which are the members eligible as lease holders, including this node if
  * eligible. Remaining candidates keep their suspect flag. `peers` is copied. */
-void hm_lite_leases_set_candidates(struct hm_lite_leases *keeper, hm_ms now,
+void hm_lite_leases_set_candidates(struct hm_lite_leases *leases, hm_ms now,
                                    const struct hm_peer *peers, size_t count);
 /* Marks these candidates as suspect, and all others as not. */
-void hm_lite_leases_set_doubts(struct hm_lite_leases *keeper, const struct hm_id *ids,
+void hm_lite_leases_set_doubts(struct hm_lite_leases *leases, const struct hm_id *ids,
                                size_t count);
 
 /* Handles a keepalive. `endorsement` is the signature that follows it, or NULL. Returns HM_OK if
  * this node now holds the lease, HM_BUSY if the signature rate limit dropped the keepalive, and
  * HM_BAD_ARGUMENT for an invalid or unexpected message. Other errors are also sent to the
  * client. */
-enum hm_status hm_lite_leases_input(struct hm_lite_leases *keeper, hm_ms now,
+enum hm_status hm_lite_leases_input(struct hm_lite_leases *leases, hm_ms now,
                                     const struct hm_peer *from, const struct hm_message *message,
                                     const struct hm_endorsement *endorsement);
 
 /* Reports that the log committed a lite client's record. `version_of` must already return the
  * new version. */
-void hm_lite_leases_recorded(struct hm_lite_leases *keeper, hm_ms now, const struct hm_lite *lite,
+void hm_lite_leases_recorded(struct hm_lite_leases *leases, hm_ms now, const struct hm_lite *lite,
                              const struct hm_version *version);
 /* Sets whether the removal brake currently retains an expired lite client. */
-void hm_lite_leases_braked(struct hm_lite_leases *keeper, const struct hm_id *id, bool braked);
+void hm_lite_leases_braked(struct hm_lite_leases *leases, const struct hm_id *id, bool braked);
 /* Reports that the log removed a lite client. `withdrew` is true if the client deregistered, at
- * any keeper, and false if its lease expired. */
-void hm_lite_leases_gone(struct hm_lite_leases *keeper, hm_ms now, const struct hm_id *id,
+ * any lease holder, and false if its lease expired. */
+void hm_lite_leases_gone(struct hm_lite_leases *leases, hm_ms now, const struct hm_id *id,
                          bool withdrew);
 /* Reports that another node pushed a newer config of a lite client. `version_of` must already
  * return the new version. */
-void hm_lite_leases_pushed(struct hm_lite_leases *keeper, hm_ms now,
+void hm_lite_leases_pushed(struct hm_lite_leases *leases, hm_ms now,
                            const struct hm_host_state *state);
 /* Adopts an orphaned lease after HM_LITE_LEASES_ADOPT. `state` is the highest known version and is
  * copied. `committed` is the version in the log, or NULL if the records are unverified, in which
  * case they are not submitted. */
-void hm_lite_leases_adopt(struct hm_lite_leases *keeper, hm_ms now,
+void hm_lite_leases_adopt(struct hm_lite_leases *leases, hm_ms now,
                           const struct hm_host_state *state, const struct hm_version *committed);
 /* Reports the result of the log request for this version. */
-void hm_lite_leases_submitted(struct hm_lite_leases *keeper, hm_ms now, const struct hm_id *id,
+void hm_lite_leases_submitted(struct hm_lite_leases *leases, hm_ms now, const struct hm_id *id,
                               const struct hm_version *version, enum hm_status status,
                               struct hm_bytes reason);
 
-void hm_lite_leases_tick(struct hm_lite_leases *keeper, hm_ms now);
-hm_ms hm_lite_leases_deadline(const struct hm_lite_leases *keeper);
+void hm_lite_leases_tick(struct hm_lite_leases *leases, hm_ms now);
+hm_ms hm_lite_leases_deadline(const struct hm_lite_leases *leases);
 
 /* Writes up to `most` candidates for a lite client, best first and suspect candidates last.
  * Returns the count. `most` <= HM_LITE_LEASES_RANKED_MAX. */
-size_t hm_lite_leases_rank(const struct hm_lite_leases *keeper, const struct hm_id *lite,
+size_t hm_lite_leases_rank(const struct hm_lite_leases *leases, const struct hm_id *lite,
                            struct hm_peer *out, size_t most);

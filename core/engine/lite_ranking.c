@@ -6,10 +6,10 @@
 
 #include <string.h>
 
-const struct hm_lite_leases_candidate *hm_lite_candidate(const struct hm_lite_leases *keeper,
+const struct hm_lite_leases_candidate *hm_lite_candidate(const struct hm_lite_leases *leases,
                                                          const struct hm_id *id)
 {
-    return HM_FIND(keeper->candidates, keeper->candidate_count, candidate,
+    return HM_FIND(leases->candidates, leases->candidate_count, candidate,
                    hm_id_equal(&candidate->peer.id, id));
 }
 
@@ -28,13 +28,13 @@ static bool comes_before(const struct rank *a, const struct rank *b)
     return a->doubtful != b->doubtful ? b->doubtful : a->score > b->score;
 }
 
-size_t hm_lite_leases_rank(const struct hm_lite_leases *keeper, const struct hm_id *lite,
+size_t hm_lite_leases_rank(const struct hm_lite_leases *leases, const struct hm_id *lite,
                            struct hm_peer *out, size_t most)
 {
     struct rank ranks[HM_LITE_LEASES_RANKED_MAX];
     size_t count = 0;
     HM_ASSERT(most <= HM_LITE_LEASES_RANKED_MAX);
-    HM_EACH(keeper->candidates, keeper->candidate_count, one) {
+    HM_EACH(leases->candidates, leases->candidate_count, one) {
         struct rank rank = {one->doubtful, rendezvous_score(lite, &one->peer.id)};
         size_t at = count;
         while (at > 0 && comes_before(&rank, &ranks[at - 1])) {
@@ -52,19 +52,19 @@ size_t hm_lite_leases_rank(const struct hm_lite_leases *keeper, const struct hm_
     return count;
 }
 
-bool hm_lite_is_ours(const struct hm_lite_leases *keeper, const struct hm_lite_leases_entry *entry)
+bool hm_lite_is_ours(const struct hm_lite_leases *leases, const struct hm_lite_leases_entry *entry)
 {
     const struct hm_lite_leases_candidate *recorded =
-        hm_lite_candidate(keeper, &entry->record.keeper);
+        hm_lite_candidate(leases, &entry->record.lease_holder);
     if (recorded) {
-        return hm_id_equal(&recorded->peer.id, &keeper->self);
+        return hm_id_equal(&recorded->peer.id, &leases->self);
     }
     const struct hm_id *best = NULL;
-    for (size_t i = 0; i < keeper->candidate_count; i++) {
-        const struct hm_id *id = &keeper->candidates[i].peer.id;
+    for (size_t i = 0; i < leases->candidate_count; i++) {
+        const struct hm_id *id = &leases->candidates[i].peer.id;
         if (!best || rendezvous_score(&entry->id, id) > rendezvous_score(&entry->id, best)) {
             best = id;
         }
     }
-    return best && hm_id_equal(best, &keeper->self);
+    return best && hm_id_equal(best, &leases->self);
 }

@@ -351,13 +351,13 @@ static void tick_leader(struct hm_raft *raft)
     if (raft->now < raft->heartbeat_at) {
         return;
     }
-    hm_ms heard = raft_quorum_contact_time(raft, raft->now);
-    if (heard + raft_silence_ms(raft) <= raft->now) {
+    hm_ms contact_at = raft_quorum_contact_time(raft, raft->now);
+    if (contact_at + raft_silence_ms(raft) <= raft->now) {
         raft_step_down(raft, raft->term); /* quorum check (dissertation, 6.2) */
         return;
     }
-    raft_note_gap(raft, heard - raft->quorum_contact_at);
-    raft->quorum_contact_at = heard;
+    raft_note_gap(raft, contact_at - raft->quorum_contact_at);
+    raft->quorum_contact_at = contact_at;
     raft->heartbeat_at = raft->now + raft->config.heartbeat_ms;
     raft->snapshot_requested = false;
     raft_peers_sync(raft);
@@ -477,26 +477,26 @@ bool hm_raft_is_caught_up(const struct hm_raft *raft, const struct hm_id *learne
 {
     const struct raft_peer *peer = raft_peer_find(raft, learner);
     return peer && peer->state == RAFT_REPLICATE && peer->match > 0 &&
-           raft->now < peer->heard + raft->config.election_ms &&
+           raft->now < peer->last_received + raft->config.election_ms &&
            raft_log_last(&raft->log) - peer->match <= raft->config.batch_entries_max;
 }
 
 bool hm_raft_progress(const struct hm_raft *raft, hm_ms now, const struct hm_id *id,
-                      uint64_t *match, bool *heard)
+                      uint64_t *match, bool *responsive)
 {
     const struct raft_peer *peer = raft->role == HM_RAFT_LEADER ? raft_peer_find(raft, id) : NULL;
     if (!peer) {
         return false;
     }
     *match = peer->match;
-    *heard = now < peer->heard + raft->config.election_ms;
+    *responsive = now < peer->last_received + raft->config.election_ms;
     return true;
 }
 
 bool hm_raft_answered_after(const struct hm_raft *raft, const struct hm_id *id, hm_ms time)
 {
     const struct raft_peer *peer = raft->role == HM_RAFT_LEADER ? raft_peer_find(raft, id) : NULL;
-    return peer && peer->has_answered && peer->heard > time;
+    return peer && peer->has_answered && peer->last_received > time;
 }
 
 bool hm_raft_has_quorum(const struct hm_raft *raft, hm_ms now)

@@ -272,7 +272,7 @@ bool hm_raft_is_sole_voter(const struct hm_raft *raft);
 /* Gets a peer's match index, and whether the peer responded within the election timeout. Returns
  * false if this node is not the leader or the peer is not in the configuration. */
 bool hm_raft_progress(const struct hm_raft *raft, hm_ms now, const struct hm_id *id,
-                      uint64_t *match, bool *heard);
+                      uint64_t *match, bool *responsive);
 /* Returns true if this node is the leader and `id` has responded after `time`. Responses from a
  * node whose disk has failed are ignored. */
 bool hm_raft_answered_after(const struct hm_raft *raft, const struct hm_id *id, hm_ms time);

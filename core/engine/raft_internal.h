@@ -58,8 +58,8 @@ struct raft_peer {
     hm_ms commit_sent_at; /* when the last commit-only message was sent */
     uint64_t round_acked;
     uint64_t probe_round; /* replies from earlier rounds predate the probe */
-    hm_ms heard;          /* time of the last reply, or when the peer was added */
-    bool has_answered;    /* `heard` is the time of a reply */
+    hm_ms last_received;  /* time of the last reply, or when the peer was added */
+    bool has_answered;    /* `last_received` is the time of a reply */
     uint64_t match_round; /* round in which `match` last rose; older rejections are stale */
     struct raft_clock clock;
     bool heartbeat_due;

@@ -29,7 +29,7 @@ static struct raft_peer *add_peer(struct hm_raft *raft)
     struct raft_peer *peer = &HM_APPEND(raft->peers, raft->peers_count);
     *peer = (struct raft_peer){.state = RAFT_REPLICATE,
                                .next = raft_log_last(&raft->log) + 1,
-                               .heard = raft->now,
+                               .last_received = raft->now,
                                .heartbeat_due = true,
                                .chunk_at = HM_NEVER};
     peer->flights = hm_alloc(raft->config.inflight_max, sizeof *peer->flights);
@@ -71,10 +71,10 @@ void raft_peers_sync(struct hm_raft *raft)
 
 hm_ms raft_quorum_contact_time(const struct hm_raft *raft, hm_ms now)
 {
-    uint64_t heard[HM_RAFT_VOTERS_MAX];
+    uint64_t last_received[HM_RAFT_VOTERS_MAX];
     for (uint32_t i = 0; i < raft->voters_count; i++) {
         const struct raft_peer *peer = raft_peer_find(raft, &raft->voters[i].id);
-        heard[i] = peer ? peer->heard : now;
+        last_received[i] = peer ? peer->last_received : now;
     }
-    return raft_voters_quorum(raft->voters, raft->voters_count, heard);
+    return raft_voters_quorum(raft->voters, raft->voters_count, last_received);
 }

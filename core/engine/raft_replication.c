@@ -244,7 +244,7 @@ enum hm_status raft_on_append_reply(struct hm_raft *raft, const struct hm_peer *
         (reply->accepted && reply->match > raft_log_last(&raft->log))) {
         return HM_BAD_BYTES;
     }
-    peer->heard = raft->now;
+    peer->last_received = raft->now;
     peer->has_answered = true;
     raft_clock_note(raft, &peer->clock, reply->clock_ms);
     peer->round_acked = hm_max(reply->round, peer->round_acked);

@@ -130,7 +130,8 @@ static uint64_t least_match(const struct hm_raft *raft)
     for (size_t i = 0; raft->role == HM_RAFT_LEADER && i < raft->peers_count; i++) {
         const struct raft_peer *peer = &raft->peers[i];
         uint64_t match = peer->snapshot ? peer->snapshot->last_index : peer->match;
-        bool answers = raft->now < peer->heard + ANSWERS_ELECTIONS * raft->config.election_ms;
+        bool answers =
+            raft->now < peer->last_received + ANSWERS_ELECTIONS * raft->config.election_ms;
         if (answers && (peer->snapshot || peer->state != RAFT_SNAPSHOT) && match < least) {
             least = match;
         }
@@ -327,7 +328,7 @@ enum hm_status raft_on_snapshot_reply(struct hm_raft *raft, const struct hm_peer
     if (reply->round > raft->round) {
         return HM_BAD_BYTES;
     }
-    peer->heard = raft->now;
+    peer->last_received = raft->now;
     peer->round_acked = hm_max(reply->round, peer->round_acked);
     if (peer->state != RAFT_SNAPSHOT || !peer->snapshot ||
         reply->last_index != peer->snapshot->last_index) {

@@ -390,8 +390,9 @@ const struct raft_peer *raft_peer_best(const struct hm_raft *raft)
 {
     const struct raft_peer *best = NULL;
     HM_EACH(raft->peers, raft->peers_count, peer) {
-        bool later = best && (peer->match > best->match ||
-                              (peer->match == best->match && peer->heard > best->heard));
+        bool later =
+            best && (peer->match > best->match ||
+                     (peer->match == best->match && peer->last_received > best->last_received));
         if (peer->voting && (!best || later)) {
             best = peer;
         }

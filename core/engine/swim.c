@@ -596,7 +596,7 @@ static enum hm_status handle_result(struct hm_swim *swim, hm_ms now,
         member->probe.nonce != result->nonce) {
         return HM_STALE;
     }
-    if (result->heard) {
+    if (result->responded) {
         note_incarnation(swim, member, result->incarnation);
         probe_answered(swim, now, member, false);
         hm_swim_plan(swim);

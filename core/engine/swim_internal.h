@@ -44,7 +44,7 @@ void hm_swim_send_suspect(struct hm_swim *swim, const struct hm_peer *to,
                           const struct hm_swim_member *member);
 void hm_swim_send_alive(struct hm_swim *swim, hm_ms now, const struct hm_peer *to);
 void hm_swim_send_result(struct hm_swim *swim, const struct hm_peer *to, uint32_t nonce,
-                         const struct hm_id *target, bool heard, uint64_t incarnation);
+                         const struct hm_id *target, bool responded, uint64_t incarnation);
 void hm_swim_notify(struct hm_swim *swim, enum hm_swim_notice notice,
                     const struct hm_swim_member *member);
 

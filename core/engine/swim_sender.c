@@ -47,10 +47,10 @@ void hm_swim_send_alive(struct hm_swim *swim, hm_ms now, const struct hm_peer *t
 }
 
 void hm_swim_send_result(struct hm_swim *swim, const struct hm_peer *to, uint32_t nonce,
-                         const struct hm_id *target, bool heard, uint64_t incarnation)
+                         const struct hm_id *target, bool responded, uint64_t incarnation)
 {
     hm_outbox_send(&swim->outbox, to,
-                   &HM_MSG(probe_result, .nonce = nonce, .target = *target, .heard = heard,
+                   &HM_MSG(probe_result, .nonce = nonce, .target = *target, .responded = responded,
                            .incarnation = incarnation));
 }
 

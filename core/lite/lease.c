@@ -55,14 +55,14 @@ hm_ms lite_lease_deadline(const struct lite_lease *lease)
 
 static struct lite_target *target_at(struct lite_lease *lease, size_t number)
 {
-    return number < lease->keeper_count ? &lease->keepers[number]
-                                        : &lease->joins[number - lease->keeper_count];
+    return number < lease->holder_count ? &lease->holders[number]
+                                        : &lease->joins[number - lease->holder_count];
 }
 
 /* Updates the backoff of `current` after a response or a timeout. */
 static void mark_target(struct lite_lease *lease, hm_ms now, bool is_silent)
 {
-    for (size_t i = 0; i < lease->keeper_count + lease->join_count; i++) {
+    for (size_t i = 0; i < lease->holder_count + lease->join_count; i++) {
         struct lite_target *target = target_at(lease, i);
         if (hm_addr_equal(&target->addr, &lease->current)) {
             hm_ms longer = hm_max(2 * target->silent_ms, SILENT_MS);
@@ -79,12 +79,12 @@ static hm_ms rank_of(const struct lite_lease *lease, const struct lite_target *t
     return target->silent_until > now ? target->silent_until : lease->failures && target->silent_ms;
 }
 
-/* Selects the best keeper that is not in backoff, then a --join member, and otherwise the target
- * whose backoff ends first. */
+/* Selects the best lease holder that is not in backoff, then a --join member, and otherwise the
+ * target whose backoff ends first. */
 static void choose_target(struct lite_lease *lease, hm_ms now)
 {
     struct lite_target *best = NULL;
-    for (size_t i = 0; i < lease->keeper_count + lease->join_count; i++) {
+    for (size_t i = 0; i < lease->holder_count + lease->join_count; i++) {
         struct lite_target *target = target_at(lease, i);
         if (!best || rank_of(lease, target, now) < rank_of(lease, best, now)) {
             best = target;
@@ -97,7 +97,7 @@ static void choose_target(struct lite_lease *lease, hm_ms now)
 
 static bool is_target(struct lite_lease *lease, const struct hm_addr *addr)
 {
-    for (size_t i = 0; i < lease->keeper_count + lease->join_count; i++) {
+    for (size_t i = 0; i < lease->holder_count + lease->join_count; i++) {
         if (hm_addr_equal(&target_at(lease, i)->addr, addr)) {
             return true;
         }
@@ -107,7 +107,7 @@ static bool is_target(struct lite_lease *lease, const struct hm_addr *addr)
 
 static size_t target_count(const struct lite_lease *lease)
 {
-    size_t count = lease->keeper_count + lease->join_count;
+    size_t count = lease->holder_count + lease->join_count;
     return count ? count : 1; /* a round counts as one attempt even if no member is known */
 }
 
@@ -172,7 +172,7 @@ bool lite_lease_tick(struct lite_lease *lease, hm_ms now, struct hm_buf *payload
     if (now < lease->next_at) {
         return false;
     }
-    bool nobody = lease->keeper_count + lease->join_count == 0;
+    bool nobody = lease->holder_count + lease->join_count == 0;
     if (nobody || (lease->waiting && lease->tries >= TRIES)) {
         lease->kept = false;
         bool round = next_target(lease, now);
@@ -200,17 +200,18 @@ bool lite_lease_tick(struct lite_lease *lease, hm_ms now, struct hm_buf *payload
 
 /* ---- receiving ---- */
 
-static void record_keepers(struct lite_lease *lease, const struct hm_keepalive_reply *kept)
+static void record_lease_holders(struct lite_lease *lease, const struct hm_keepalive_reply *kept)
 {
-    struct lite_target keepers[LITE_KEEPERS_MAX];
+    struct lite_target holders[LITE_HOLDERS_MAX];
     size_t count = 0;
-    for (uint32_t i = 0; i < kept->keepers_count && count < LITE_KEEPERS_MAX; i++) {
-        keepers[count] = find_target(lease->keepers, lease->keeper_count, &kept->keepers[i].addr);
-        count += !hm_addr_is_none(&keepers[count].addr) && keepers[count].addr.port != 0;
+    for (uint32_t i = 0; i < kept->lease_holders_count && count < LITE_HOLDERS_MAX; i++) {
+        holders[count] =
+            find_target(lease->holders, lease->holder_count, &kept->lease_holders[i].addr);
+        count += !hm_addr_is_none(&holders[count].addr) && holders[count].addr.port != 0;
     }
     if (count) {
-        memcpy(lease->keepers, keepers, count * sizeof *keepers);
-        lease->keeper_count = count;
+        memcpy(lease->holders, holders, count * sizeof *holders);
+        lease->holder_count = count;
     }
 }
 
@@ -234,7 +235,7 @@ static enum lite_news handle_lease_granted(struct lite_lease *lease, hm_ms now,
     lease->answered_at = now;
     lease->failures = 0;
     lease->refused_wait_ms = 0;
-    /* The best keeper may have changed. */
+    /* The best lease holder may have changed. */
     choose_target(lease, now);
     /* A further reply to the same call may be a replay, which must not postpone the keepalive. */
     hm_ms due = now + lease->interval_ms;
@@ -308,7 +309,7 @@ static enum lite_news handle_reply(struct lite_lease *lease, hm_ms now,
     lease->waiting = false;
     lease->tries = 0;
     mark_target(lease, now, false);
-    record_keepers(lease, kept);
+    record_lease_holders(lease, kept);
     switch (kept->status) {
     case HM_OK:
         lease->hops = 0;
@@ -368,7 +369,7 @@ void lite_lease_moved(struct lite_lease *lease, hm_ms now)
     lease->waiting = false; /* the answer would go to the old address */
     lease->tries = 0;
     lease->next_at = now;
-    for (size_t i = 0; i < lease->keeper_count + lease->join_count; i++) {
+    for (size_t i = 0; i < lease->holder_count + lease->join_count; i++) {
         /* Timeouts at the old address do not apply to the new address. */
         target_at(lease, i)->silent_until = target_at(lease, i)->silent_ms = 0;
     }

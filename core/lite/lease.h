@@ -7,7 +7,7 @@
 #include "core/wire/node_key.h"
 
 #define LITE_TARGETS_MAX 16
-#define LITE_KEEPERS_MAX 3
+#define LITE_HOLDERS_MAX 3
 #define LITE_REASON_MAX  320
 #define LITE_INTERVAL_MS 5000u /* default for --interval */
 /* The maximum size of a config, so that the keepalive fits into a datagram. */
@@ -42,9 +42,9 @@ struct lite_lease {
     uint64_t challenge; /* challenge of the member that answered last */
     struct lite_target joins[LITE_TARGETS_MAX];
     size_t join_count; /* number of join addresses; 0: no member is known */
-    /* Candidate keepers from the latest reply, best first. */
-    struct lite_target keepers[LITE_KEEPERS_MAX];
-    size_t keeper_count;
+    /* Candidate lease holders from the latest reply, best first. */
+    struct lite_target holders[LITE_HOLDERS_MAX];
+    size_t holder_count;
     struct hm_addr current; /* the member that was contacted last */
     bool kept;              /* `current` holds the lease */
     bool committed;

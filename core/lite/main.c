@@ -118,7 +118,7 @@ static void report_outage(const struct lite *lite)
 {
     char joins[1024];
     list_joins(lite, joins, sizeof joins);
-    if (lite->lease.keeper_count + lite->lease.join_count == 0) {
+    if (lite->lease.holder_count + lite->lease.join_count == 0) {
         lite_print_warning("cannot resolve any --join address: %s", joins);
     } else {
         lite_print_warning(

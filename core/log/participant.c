@@ -658,7 +658,7 @@ bool hm_participant_output(struct hm_participant *participant, struct hm_log_eff
         return true;
     }
     while (hm_raft_output(participant->raft, &effect)) {
-        bool tells = true;
+        bool has_effect = true;
         *out = (struct hm_log_effect){.log = participant->config.raft.log};
         switch (effect.kind) {
         case HM_EFFECT_SEND:
@@ -669,16 +669,16 @@ bool hm_participant_output(struct hm_participant *participant, struct hm_log_eff
             out->message = effect.message;
             break;
         case HM_EFFECT_APPLY:
-            tells = apply_entry(participant, &effect, out);
+            has_effect = apply_entry(participant, &effect, out);
             break;
         case HM_EFFECT_NOTIFY:
-            tells = handle_notice(participant, &effect, out);
+            has_effect = handle_notice(participant, &effect, out);
             break;
         case HM_EFFECT_NONE:
-            tells = false;
+            has_effect = false;
             break;
         }
-        if (tells || pop_answer(participant, out)) {
+        if (has_effect || pop_answer(participant, out)) {
             return true;
         }
     }

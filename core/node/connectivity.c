@@ -32,13 +32,13 @@ static uint64_t wall_ms(const struct hm_node *node)
 /* ---- sending ---- */
 
 static void send_form(struct hm_node *node, const struct hm_peer *to, uint64_t call, unsigned form,
-                      uint8_t heard)
+                      uint8_t received)
 {
     static const uint8_t filler[FILLER_BYTES];
     struct hm_message message =
-        HM_MSG(path_datagram, .call = call, .heard = heard, .wall_ms = wall_ms(node));
+        HM_MSG(path_datagram, .call = call, .received = received, .wall_ms = wall_ms(node));
     if (form == HM_PATH_STREAM) {
-        message = HM_MSG(path_stream, .call = call, .heard = heard, .wall_ms = wall_ms(node));
+        message = HM_MSG(path_stream, .call = call, .received = received, .wall_ms = wall_ms(node));
     } else if (form == HM_PATH_FULL) {
         message.path_datagram.filler = (struct hm_bytes){filler, sizeof filler};
     }
@@ -121,14 +121,14 @@ void hm_connectivity_on_paths(struct hm_node *node, const struct hm_request *req
 }
 
 static void note_answer(struct hm_node *node, const struct hm_peer *from, uint8_t form,
-                        uint8_t heard, uint64_t their_ms)
+                        uint8_t received, uint64_t their_ms)
 {
     struct hm_connectivity *round = node->connectivity;
     uint32_t whole = 0;
     for (uint32_t i = 0; i < round->count; i++) {
         struct hm_path *path = &round->paths[i];
         if (hm_id_equal(&round->peers[i].id, &from->id)) {
-            path->there |= heard & HM_PATH_ALL;
+            path->there |= received & HM_PATH_ALL;
             path->back |= form;
             path->wall_ms = their_ms;
             path->own_ms = wall_ms(node);
@@ -151,10 +151,10 @@ void hm_connectivity_on_path(struct hm_node *node, const struct hm_sender *sende
                    : datagram->filler.size ? HM_PATH_FULL
                                            : HM_PATH_DATAGRAM;
     uint64_t call = stream ? message->path_stream.call : datagram->call;
-    uint8_t heard = stream ? message->path_stream.heard : datagram->heard;
-    if (heard) {
+    uint8_t received = stream ? message->path_stream.received : datagram->received;
+    if (received) {
         if (call == node->connectivity->call && call) {
-            note_answer(node, &sender->peer, form, heard,
+            note_answer(node, &sender->peer, form, received,
                         stream ? message->path_stream.wall_ms : datagram->wall_ms);
         }
         return;

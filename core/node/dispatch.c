@@ -631,19 +631,19 @@ void hm_dispatch_mail(struct hm_node *node)
 static void handle_other_generation(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_message *message)
 {
-    struct hm_message heard = *message;
+    struct hm_message sanitized = *message;
     bool known = hm_members_find(&node->view->members, &sender->peer.id) != NULL;
     if (node->phase < HM_PHASE_JOINING || node->phase >= HM_PHASE_FENCED) {
         return;
     }
     /* Feed positions refer to the sender's generation, and are meaningless here. */
     if (message->kind == HM_MSG_ping) {
-        heard.ping.members = heard.ping.state = (struct hm_feed_position){0};
+        sanitized.ping.members = sanitized.ping.state = (struct hm_feed_position){0};
     } else if (message->kind == HM_MSG_ack) {
-        heard.ack.members = heard.ack.state = (struct hm_feed_position){0};
+        sanitized.ack.members = sanitized.ack.state = (struct hm_feed_position){0};
     }
     if (known || !node->is_control || node->view->cluster == 0) {
-        hm_membership_on_swim(node, sender, &heard);
+        hm_membership_on_swim(node, sender, &sanitized);
     }
     hm_liveness_sweep_is_alive(node, &sender->peer.id);
     if (message->kind == HM_MSG_ping || message->kind == HM_MSG_ack) {

@@ -185,7 +185,7 @@ static void report_voters(struct hm_node *node)
         described[i] = hm_control_status_voter(node, &voters[i]);
         if (described[i].voting && described[i].known) {
             const char *voter = label_of_voter(node, described, i, id);
-            report_labeled(node, &up, "voter", voter, described[i].heard);
+            report_labeled(node, &up, "voter", voter, described[i].responsive);
             report_labeled(node, &lag, "voter", voter, described[i].lag);
         }
     }

@@ -177,8 +177,8 @@ void hm_query_on_status_query(struct hm_node *node, const struct hm_request *req
     for (size_t i = 0; i < node->config.counter_count; i++) {
         add_counter_fields(node, &node->config.counters[i]);
     }
-    if (node->lite_leases.leases) {
-        add_field(node, "lite.leases", "%zu of %zu lite clients", node->lite_leases.leases,
+    if (node->lite_leases.lease_count) {
+        add_field(node, "lite.leases", "%zu of %zu lite clients", node->lite_leases.lease_count,
                   node->lite_leases.count);
     }
     if (node->control.raft) {
@@ -347,13 +347,14 @@ static void put_waiting(const struct hm_node *node, const struct hm_service *ser
 static struct hm_bytes reason_of(struct listing *listing,
                                  const struct hm_catalog_instance *instance)
 {
-    const struct hm_id *keeper = &instance->host->keeper;
+    const struct hm_id *lease_holder = &instance->host->lease_holder;
     bool served_anyway = instance->served && !instance->healthy && listing->none_healthy;
     const char *but = served_anyway ? ", but no other instance is healthy" : "";
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "%s%s", instance->reason, but);
-    if (!hm_id_is_none(keeper)) {
-        const struct hm_member *member = hm_members_find(&listing->node->view->members, keeper);
+    if (!hm_id_is_none(lease_holder)) {
+        const struct hm_member *member =
+            hm_members_find(&listing->node->view->members, lease_holder);
         hm_buf_printf(&text, "%slease held by %s", text.size ? ", " : "",
                       member ? member->name.text : "no node at the moment");
     }

@@ -164,7 +164,7 @@ static void put_value(const json_t *value, struct hm_buf *out)
     }
 }
 
-static void put_cell(const struct hm_column *column, const void *row, struct hm_text_table *sheet)
+static void put_cell(const struct hm_column *column, const void *row, struct hm_text_table *table)
 {
     HM_LOCAL(hm_buf, text);
     const char *none = column->none;
@@ -175,14 +175,14 @@ static void put_cell(const struct hm_column *column, const void *row, struct hm_
         put_value(value, &text);
         none = none || !json_is_null(value) ? none : "none";
     }
-    hm_text_table_put(sheet, text.size || !none ? hm_buf_view(&text) : hm_bytes_of_text(none));
+    hm_text_table_put(table, text.size || !none ? hm_buf_view(&text) : hm_bytes_of_text(none));
 }
 
-static void put_row(const struct hm_column *columns, const void *row, struct hm_text_table *sheet)
+static void put_row(const struct hm_column *columns, const void *row, struct hm_text_table *table)
 {
     for (; columns->key || columns->heading; columns++) {
         if (columns->heading) {
-            put_cell(columns, row, sheet);
+            put_cell(columns, row, table);
         }
     }
 }
@@ -196,28 +196,28 @@ static bool has_headings(const struct hm_column *columns)
 }
 
 void hm_rows_table(const struct hm_rows *rows, const void *items, uint32_t count,
-                   struct hm_text_table *sheet)
+                   struct hm_text_table *table)
 {
-    bool begun = sheet->columns > 0;
+    bool begun = table->columns > 0;
     HM_AUTO_FREE uint8_t *sorted = sorted_rows(rows, items, count);
     for (const struct hm_column *column = rows->columns; !begun && (column->key || column->heading);
          column++) {
         if (column->heading) {
-            hm_text_table_add_column(sheet, column->heading);
+            hm_text_table_add_column(table, column->heading);
         }
     }
     for (uint32_t i = 0; i < count; i++) {
-        put_row(rows->columns, sorted + i * rows->bytes, sheet);
+        put_row(rows->columns, sorted + i * rows->bytes, table);
     }
 }
 
-void hm_columns_table(const struct hm_column *columns, const void *row, struct hm_text_table *sheet)
+void hm_columns_table(const struct hm_column *columns, const void *row, struct hm_text_table *table)
 {
     for (; columns->key || columns->heading; columns++) {
         if (columns->items && has_headings(columns->items->columns)) {
             uint32_t count;
             const void *items = list_of(columns, row, &count);
-            hm_rows_table(columns->items, items, count, sheet);
+            hm_rows_table(columns->items, items, count, table);
             return;
         }
     }

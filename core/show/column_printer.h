@@ -60,10 +60,10 @@ json_t *hm_columns_schema(const struct hm_column *columns);
 json_t *hm_schema_of_types(const char *types);
 /* Adds the first list in the struct that has headings as a table, if there is one. */
 void hm_columns_table(const struct hm_column *columns, const void *row,
-                      struct hm_text_table *sheet);
+                      struct hm_text_table *table);
 
-/* The equivalents for an array of `count` structs. hm_rows_table adds headings if the sheet has
+/* The equivalents for an array of `count` structs. hm_rows_table adds headings if the table has
  * none. */
 json_t *hm_rows_json(const struct hm_rows *rows, const void *items, uint32_t count);
 void hm_rows_table(const struct hm_rows *rows, const void *items, uint32_t count,
-                   struct hm_text_table *sheet);
+                   struct hm_text_table *table);

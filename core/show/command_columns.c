@@ -100,10 +100,10 @@ static const struct hm_column members_reply[] = {
 static json_t *node_state_json(const void *row, const void *)
 {
     const struct hm_control_node *node = row;
-    return json_string(node->leads                   ? "leader"
-                       : node->known && !node->heard ? "unreachable"
-                       : node->known                 ? "follower"
-                                                     : "unknown");
+    return json_string(node->leads                        ? "leader"
+                       : node->known && !node->responsive ? "unreachable"
+                       : node->known                      ? "follower"
+                                                          : "unknown");
 }
 
 static json_t *node_number_json(const void *row, const void *field)
@@ -330,10 +330,10 @@ json_t *hm_show_schema(enum hm_message_kind kind)
     return columns ? hm_columns_schema(columns) : NULL;
 }
 
-void hm_show_table(const struct hm_message *reply, struct hm_text_table *sheet)
+void hm_show_table(const struct hm_message *reply, struct hm_text_table *table)
 {
     const struct hm_column *columns = columns_of(reply->kind);
     if (columns) {
-        hm_columns_table(columns, hm_message_body((struct hm_message *)reply), sheet);
+        hm_columns_table(columns, hm_message_body((struct hm_message *)reply), table);
     }
 }

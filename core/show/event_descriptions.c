@@ -230,7 +230,7 @@ static void put_lite(const struct hm_event_hosts *hosts, struct hm_buf *out,
 {
     hm_buf_printf(out, "%s at %s registered through ", kept->lite.name.text,
                   HM_ADDR_TEXT(&kept->lite.addr));
-    put_host_name(hosts, out, &kept->lite.keeper);
+    put_host_name(hosts, out, &kept->lite.lease_holder);
     hm_buf_append_text(out, ":");
     put_config(out, &kept->state);
 }

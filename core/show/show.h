@@ -18,9 +18,9 @@ json_t *hm_show_json(const struct hm_message *reply);
 json_t *hm_show_settings_schema(const struct hm_conf_schema *schema, const char *title);
 /* Returns the JSON Schema of hm_show_json for this kind, or NULL. The caller owns the result. */
 json_t *hm_show_schema(enum hm_message_kind kind);
-/* Adds an answer to a table. The sheet stays empty if there is no table for such messages. Further
- * pages of an answer are added to the same sheet. */
-void hm_show_table(const struct hm_message *reply, struct hm_text_table *sheet);
+/* Adds an answer to a table. The table stays empty if there is no table for such messages. Further
+ * pages of an answer are added to the same table. */
+void hm_show_table(const struct hm_message *reply, struct hm_text_table *table);
 
 /* The JSON object of an event. `hosts` must have learned the event. The caller owns the object.
  * Thread-safe as long as `hosts` does not change. */

@@ -8,20 +8,20 @@
 /* Maximum column padding, so that one oversized cell from another node does not widen every row. */
 #define PADDED_MAX 256u
 
-void hm_text_table_put(struct hm_text_table *sheet, struct hm_bytes text)
+void hm_text_table_put(struct hm_text_table *table, struct hm_bytes text)
 {
     char *cell = hm_alloc(text.size + 1, 1);
     if (text.size) {
         memcpy(cell, text.data, text.size);
     }
-    HM_APPEND(sheet->cells, sheet->count) = cell;
+    HM_APPEND(table->cells, table->count) = cell;
 }
 
-void hm_text_table_add_column(struct hm_text_table *sheet, const char *heading)
+void hm_text_table_add_column(struct hm_text_table *table, const char *heading)
 {
-    HM_ASSERT(sheet->count == sheet->columns);
-    hm_text_table_put(sheet, hm_bytes_of_text(heading));
-    sheet->columns++;
+    HM_ASSERT(table->count == table->columns);
+    hm_text_table_put(table, hm_bytes_of_text(heading));
+    table->columns++;
 }
 
 /* The width in characters, not bytes, since names may be in any script. */
@@ -34,19 +34,19 @@ static size_t width_of(const char *cell)
     return width;
 }
 
-void hm_text_table_format(const struct hm_text_table *sheet, struct hm_buf *out)
+void hm_text_table_format(const struct hm_text_table *table, struct hm_buf *out)
 {
-    HM_AUTO_FREE size_t *widths = hm_alloc(sheet->columns, sizeof *widths);
-    for (size_t i = 0; i < sheet->count; i++) {
-        size_t width = width_of(sheet->cells[i]);
-        size_t *column = &widths[i % sheet->columns];
+    HM_AUTO_FREE size_t *widths = hm_alloc(table->columns, sizeof *widths);
+    for (size_t i = 0; i < table->count; i++) {
+        size_t width = width_of(table->cells[i]);
+        size_t *column = &widths[i % table->columns];
         *column = hm_max(hm_min(width, PADDED_MAX), *column);
     }
-    for (size_t i = 0; i < sheet->count; i++) {
-        size_t column = i % sheet->columns;
-        const char *cell = sheet->cells[i];
+    for (size_t i = 0; i < table->count; i++) {
+        size_t column = i % table->columns;
+        const char *cell = table->cells[i];
         hm_buf_append_text(out, cell);
-        if (column + 1 == sheet->columns) {
+        if (column + 1 == table->columns) {
             while (out->size && out->data[out->size - 1] == ' ') {
                 out->size--; /* no trailing spaces, because scripts match on line endings */
             }
@@ -58,8 +58,8 @@ void hm_text_table_format(const struct hm_text_table *sheet, struct hm_buf *out)
     }
 }
 
-void hm_text_table_fini(struct hm_text_table *sheet)
+void hm_text_table_fini(struct hm_text_table *table)
 {
-    HM_FREE_ALL(sheet->cells, sheet->count, cell, hm_free(*cell));
-    *sheet = (struct hm_text_table){0};
+    HM_FREE_ALL(table->cells, table->count, cell, hm_free(*cell));
+    *table = (struct hm_text_table){0};
 }

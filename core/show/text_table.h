@@ -11,9 +11,9 @@ struct hm_text_table {
 };
 
 /* Adds a column. All columns must come before the first cell. */
-void hm_text_table_add_column(struct hm_text_table *sheet, const char *heading);
+void hm_text_table_add_column(struct hm_text_table *table, const char *heading);
 /* Adds the next cell, row by row. */
-void hm_text_table_put(struct hm_text_table *sheet, struct hm_bytes text);
+void hm_text_table_put(struct hm_text_table *table, struct hm_bytes text);
 /* Appends the table with aligned columns, one line per row. */
-void hm_text_table_format(const struct hm_text_table *sheet, struct hm_buf *out);
-void hm_text_table_fini(struct hm_text_table *sheet);
+void hm_text_table_format(const struct hm_text_table *table, struct hm_buf *out);
+void hm_text_table_fini(struct hm_text_table *table);

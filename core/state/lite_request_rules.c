@@ -1,5 +1,5 @@
-/* The rules for lite clients. A lite client is not a member: a member, its keeper, holds its
- * lease. */
+/* The rules for lite clients. A lite client is not a member: a member, its lease holder, manages
+ * its lease. */
 #include "core/state/authorization.h"
 #include "core/state/state_internal.h"
 
@@ -7,14 +7,14 @@
 
 static bool same_lite(const struct hm_lite *a, const struct hm_lite *b)
 {
-    return hm_id_equal(&a->keeper, &b->keeper) && hm_addr_equal(&a->addr, &b->addr) &&
+    return hm_id_equal(&a->lease_holder, &b->lease_holder) && hm_addr_equal(&a->addr, &b->addr) &&
            hm_name_equal(&a->name, &b->name) && a->lease_ms == b->lease_ms;
 }
 
 /* Returns true if a newer config, or a different config with the same version, is committed. Two
  * configs with the same version would never converge. The conflict can occur when a lite client
- * moves to a keeper that lacks the first config. The keeper's request is then rejected, and the
- * keeper asks the lite client for a new version. */
+ * moves to a lease holder that lacks the first config. The lease holder's request is then rejected,
+ * and the lease holder asks the lite client for a new version. */
 static bool is_old(const struct hm_host_state *committed, const struct hm_host_state *announced)
 {
     return hm_version_is_newer(&committed->version, &announced->version) ||
@@ -87,8 +87,8 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     const struct hm_claim *claims = request->claims;
     uint32_t count = hm_state_limit_claims(state, &claims, request->claims_count, &arena);
     bool have_known = hm_view_lite(&state->view, &requester->name, &known);
-    if (!hm_members_find(&state->view.members, &requester->keeper) ||
-        !hm_id_equal(&requester->keeper, &state->origin)) {
+    if (!hm_members_find(&state->view.members, &requester->lease_holder) ||
+        !hm_id_equal(&requester->lease_holder, &state->origin)) {
         hm_state_refuse(out, HM_DENIED,
                         "only the member that holds the lease can register a lite client");
     } else if (!hm_name_is_label(&requester->name) || hm_id_is_none(&requester->id) ||
@@ -141,15 +141,15 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     }
 }
 
-/* Returns true if the keeper is still a member and a consumer, and so can hold leases. */
-static bool still_keeps(const struct hm_state *state, const struct hm_id *keeper)
+/* Returns true if the lease holder is still a member and a consumer, and so can hold leases. */
+static bool still_keeps(const struct hm_state *state, const struct hm_id *lease_holder)
 {
-    const struct hm_member *member = hm_members_find(&state->view.members, keeper);
+    const struct hm_member *member = hm_members_find(&state->view.members, lease_holder);
     return member && (member->feeds & HM_MEMBER_CONSUMES);
 }
 
-/* Ends a lite client's lease. Any member may report that the client withdrew. Only the keeper
- * may report that the lease expired, unless the keeper is gone and another member has taken
+/* Ends a lite client's lease. Any member may report that the client withdrew. Only the lease holder
+ * may report that the lease expired, unless the lease holder is gone and another member has taken
  * over. */
 void hm_decide_lapse(struct hm_state *state, const struct hm_request_lapse *request,
                      struct hm_outcome *out)
@@ -162,8 +162,8 @@ void hm_decide_lapse(struct hm_state *state, const struct hm_request_lapse *requ
         !hm_id_equal(&known.id, &request->id)) {
         out->index = 0; /* the host was removed already */
     } else if (!hm_members_find(&state->view.members, &state->origin) ||
-               (request->expired && !hm_id_equal(&known.keeper, &state->origin) &&
-                still_keeps(state, &known.keeper))) {
+               (request->expired && !hm_id_equal(&known.lease_holder, &state->origin) &&
+                still_keeps(state, &known.lease_holder))) {
         hm_state_refuse(out, HM_DENIED, "another member holds the lease of %s", known.name.text);
     } else if (hm_view_host(&state->view, &id, &arena, &committed) &&
                hm_version_is_newer(&committed.version, &request->version)) {

@@ -93,7 +93,7 @@ bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name
     struct hm_failed_host host;
     for (size_t i = state->recent_failures_count; i > 0; i--) {
         if (hm_shares_read_recent_failure(&state->recent_failures[i - 1], arena, &host) &&
-            hm_name_equal_nocase(&host.name, name) && hm_id_is_none(&host.keeper) &&
+            hm_name_equal_nocase(&host.name, name) && hm_id_is_none(&host.lease_holder) &&
             !hm_authorization_is_revoked(&state->view, &state->recent_failures[i - 1].id)) {
             *out = host.state;
             return true;
@@ -205,7 +205,7 @@ static bool is_permitted(const struct hm_state *state, const struct hm_id *id,
 {
     struct hm_lite lite = {.id = *id, .name = host->name, .key = host->key};
     return !hm_authorization_is_revoked(&state->view, id) &&
-           (hm_id_is_none(&host->keeper) ||
+           (hm_id_is_none(&host->lease_holder) ||
             !hm_state_refuses_lite(state, &lite, &(struct hm_outcome){0}));
 }
 
@@ -217,12 +217,12 @@ static void bring_one_back(struct hm_state *state, const struct hm_id *id,
                 &(struct hm_braked){.name = host->name, .addr = host->addr, .until_ms = until_ms},
                 out);
     struct hm_message back = HM_MSG(host_changed, .state = host->state);
-    if (!hm_id_is_none(&host->keeper)) {
+    if (!hm_id_is_none(&host->lease_holder)) {
         back = HM_MSG(lite_kept,
                       .lite = {.id = *id,
                                .name = host->name,
                                .addr = host->addr,
-                               .keeper = host->keeper,
+                               .lease_holder = host->lease_holder,
                                .key = host->key,
                                .lease_ms = host->lease_ms,
                                .joined = state->view.index + 1},
@@ -295,7 +295,7 @@ bool hm_state_brake_lapse(struct hm_state *state, const struct hm_lite *lite, ui
     note_recent_failure(state, &lite->id,
                         &(struct hm_failed_host){.name = lite->name,
                                                  .addr = lite->addr,
-                                                 .keeper = lite->keeper,
+                                                 .lease_holder = lite->lease_holder,
                                                  .key = lite->key,
                                                  .lease_ms = lite->lease_ms});
     if (state->recent_failures_count - state->recent_failures_expired >= HOSTS_MIN) {

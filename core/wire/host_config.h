@@ -38,8 +38,8 @@ static inline bool hm_version_can_rise(const struct hm_version *version, uint64_
     return version->seq <= unix_ms + UINT32_MAX;
 }
 
-/* Returns true if a keeper could have built this config from a keepalive: it decodes, and is no
- * larger than a datagram plus an address. The state machine and the consumers both use this
+/* Returns true if a lease holder could have built this config from a keepalive: it decodes, and is
+ * no larger than a datagram plus an address. The state machine and the consumers both use this
  * check, because a forged config that only one of them accepted would outlast the next
  * keepalive. */
 bool hm_host_config_fits_lite(struct hm_bytes config);

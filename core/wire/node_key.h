@@ -47,7 +47,7 @@ struct hm_id hm_endorsement_signer(const struct hm_endorsement *endorsement);
 HM_MUST_USE bool hm_endorsement_is_signed(const struct hm_endorsement *endorsement);
 
 /* Returns the ID of the lite client with this key: the key ID, with the first 4 bytes set to the
- * complement of the last 4. From the ID alone, a keeper can determine that keepalives must be
+ * complement of the last 4. From the ID alone, a lease holder can determine that keepalives must be
  * signed, and by which key. */
 struct hm_id hm_lite_id_of(const struct hm_id *key_id);
 bool hm_lite_id_has_key(const struct hm_id *id);

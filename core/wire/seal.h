@@ -52,7 +52,7 @@ void hm_key_wipe(struct hm_key *key);
  *   kind u8 | key id u32 | cluster u64 | salt u64 | counter u48
  *
  * The salt identifies the sender's process. Frames between nodes are described in peer_seal.h. Lite
- * clients and their keepers exchange shared frames:
+ * clients and their lease holders exchange shared frames:
  *
  *   header | sealed payload | tag
  *

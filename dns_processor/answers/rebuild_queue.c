@@ -5,12 +5,13 @@
 
 static uint64_t hash_item(const struct hm_dns_queued *item)
 {
-    return hm_hash(2U * item->subject + item->tells, item->text);
+    return hm_hash(2U * item->subject + item->logs_unserved, item->text);
 }
 
 static bool is_same(const struct hm_dns_queued *a, const struct hm_dns_queued *b)
 {
-    return a->subject == b->subject && a->tells == b->tells && hm_bytes_equal(a->text, b->text);
+    return a->subject == b->subject && a->logs_unserved == b->logs_unserved &&
+           hm_bytes_equal(a->text, b->text);
 }
 
 void hm_dns_rebuild_queue_add(struct hm_dns_rebuild_queue *queue, const struct hm_dns_queued *item)

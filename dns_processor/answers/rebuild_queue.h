@@ -33,7 +33,7 @@ enum hm_dns_subject {
 
 struct hm_dns_queued {
     enum hm_dns_subject subject;
-    bool tells;           /* log a message if the name is not served */
+    bool logs_unserved;   /* log a message if the name is not served */
     struct hm_bytes text; /* name of the subject, NUL-terminated */
 };
 

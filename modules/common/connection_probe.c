@@ -125,7 +125,7 @@ static void put_frames(struct hm_stream_seal *seal, size_t size, struct hm_buf *
     hm_key_generate_random(&random);
     hm_buf_append(&payload, random.bytes, sizeof(struct hm_id));
     hm_put_u8(&payload, 0);
-    hm_message_encode(&payload, &HM_MSG(path_datagram, .heard = 1, .filler = {filler, size}));
+    hm_message_encode(&payload, &HM_MSG(path_datagram, .received = 1, .filler = {filler, size}));
     hm_stream_seal(seal, hm_buf_view(&payload), out);
 }
 

@@ -70,7 +70,7 @@ static void print_table(const struct hm_backup_check *check)
 {
     const struct hm_backup_head *head = &check->file.head;
     const struct hm_view *view = hm_state_view(check->state);
-    HM_LOCAL(hm_text_table, sheet);
+    HM_LOCAL(hm_text_table, table);
     printf("complete backup of cluster %016llx\n", (unsigned long long)head->cluster);
     printf("  created   %s, on %s%s\n", HM_TIME_TEXT(head->time_ms), head->node.text,
            head->local ? ", from its local copy (--local)" : "");
@@ -82,8 +82,8 @@ static void print_table(const struct hm_backup_check *check)
            "\n",
            view->members.count, hm_backup_check_records(check, HM_SCOPE_HOSTS),
            view->records.count);
-    hm_rows_table(&logs, check->logs, check->file.log_count, &sheet);
-    hm_text_table_print(&sheet);
+    hm_rows_table(&logs, check->logs, check->file.log_count, &table);
+    hm_text_table_print(&table);
 }
 
 static void print_json(const struct hm_backup_check *check)

@@ -254,8 +254,9 @@ static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbo
     bool is_reached = neighbour->dial < HM_CONNECTION_REFUSED;
     bool hangs = neighbour->dial == HM_CONNECTION_ACCEPTED && doctor->has_key;
     /* A member with the same key would have responded to the path test. */
-    bool is_outside = (seen ? seen->heard : !quorum) && neighbour->dial == HM_CONNECTION_GREETED &&
-                      doctor->paths.paths_count && !has_inbound_result(neighbour);
+    bool is_outside = (seen ? seen->responsive : !quorum) &&
+                      neighbour->dial == HM_CONNECTION_GREETED && doctor->paths.paths_count &&
+                      !has_inbound_result(neighbour);
     HM_LOCAL(hm_buf, revoked);
     hm_buf_printf(&revoked, "(%s) was revoked", HM_ADDR_TEXT(&neighbour->addr));
     struct hm_bytes reported = doctor->control.verdict;
@@ -267,7 +268,7 @@ static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         return;
     }
     if (!neighbour->is_control || neighbour->dial == HM_CONNECTION_OTHER_KEY ||
-        (is_reached ? (seen ? seen->heard : !hangs) && !is_outside
+        (is_reached ? (seen ? seen->responsive : !hangs) && !is_outside
                     : has_inbound_result(neighbour))) {
         return;
     }

@@ -23,11 +23,12 @@
 
 /* ---- requests ---- */
 
-/* Sends a request to the store role and parses the JSON response into `*json`. If `tells` is
- * set, the response also becomes the command's JSON output. Returns an exit code, 0 on success. */
+/* Sends a request to the store role and parses the JSON response into `*json`. If `prints_result`
+ * is set, the response also becomes the command's JSON output. Returns an exit code, 0 on
+ * success. */
 static int request_store(struct hm_cli *cli, uint32_t number,
-                         const struct hm_store_message *message, uint32_t wait_ms, bool tells,
-                         json_t **json)
+                         const struct hm_store_message *message, uint32_t wait_ms,
+                         bool prints_result, json_t **json)
 {
     struct hm_cli_reply answer;
     HM_LOCAL(hm_buf, body);
@@ -44,7 +45,7 @@ static int request_store(struct hm_cli *cli, uint32_t number,
     }
     int code = hm_cli_request(cli, number, body.data, body.size, wait_ms, &answer);
     if (code == 0 && (!(*json = json_loadb((const char *)answer.body, answer.size, 0, NULL)) ||
-                      (tells && !hm_cli_json_value(cli, NULL, answer.body, answer.size)))) {
+                      (prints_result && !hm_cli_json_value(cli, NULL, answer.body, answer.size)))) {
         code = hm_cli_error(cli, HM_BAD_BYTES, "the node's response is not valid JSON");
     }
     return code;
@@ -199,7 +200,7 @@ static int run_status(struct hm_cli *cli)
 /* ---- writing ---- */
 
 static int write_changes(struct hm_cli *cli, struct hm_store_change *changes, uint32_t count,
-                         bool tells)
+                         bool prints_result)
 {
     struct timespec began;
     struct timespec ended;
@@ -207,9 +208,9 @@ static int write_changes(struct hm_cli *cli, struct hm_store_change *changes, ui
     struct hm_store_message message = HM_STORE_MSG(store_write, .dataset = dataset_name(cli),
                                                    .changes = changes, .changes_count = count);
     clock_gettime(CLOCK_MONOTONIC, &began);
-    int code = request_store(cli, HM_STORE_REQUEST_WRITE, &message, WAIT_MS, tells, &json);
+    int code = request_store(cli, HM_STORE_REQUEST_WRITE, &message, WAIT_MS, prints_result, &json);
     clock_gettime(CLOCK_MONOTONIC, &ended);
-    if (code == 0 && tells) {
+    if (code == 0 && prints_result) {
         hm_cli_print(cli, "saved on %d of %d replicas, %.1f ms",
                      (int)json_integer_value(json_object_get(json, "acks")),
                      (int)json_integer_value(json_object_get(json, "replicas")),

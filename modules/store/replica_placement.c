@@ -656,8 +656,8 @@ static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, s
  * node opened the dataset. */
 static uint64_t contact_ms(const struct hm_store_dataset *dataset, size_t place)
 {
-    uint64_t heard = hm_max(dataset->opened_ms, dataset->peers[place].whole_ms);
-    return hm_max(heard, HM_STORE_MS(latest_of(dataset, place).known));
+    uint64_t last_contact = hm_max(dataset->opened_ms, dataset->peers[place].whole_ms);
+    return hm_max(last_contact, HM_STORE_MS(latest_of(dataset, place).known));
 }
 
 /* Re-adds this node to a dataset whose file it still has, because the file may hold the only
@@ -719,9 +719,10 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        uint64_t heard = hm_max(contact_ms(dataset, i), dataset->peers[i].answered_ms);
-        heard = hm_max(heard, dataset->record.dataset.replicas[i].added * UINT64_C(1000));
-        uint64_t offline_ms = i == dataset->own ? 0 : now - hm_min(now, heard);
+        uint64_t last_contact = hm_max(contact_ms(dataset, i), dataset->peers[i].answered_ms);
+        last_contact =
+            hm_max(last_contact, dataset->record.dataset.replicas[i].added * UINT64_C(1000));
+        uint64_t offline_ms = i == dataset->own ? 0 : now - hm_min(now, last_contact);
         if (offline_ms < STAND_IN_MS && i < dataset->own) {
             return; /* the first live replica is responsible for repairs */
         }
@@ -789,13 +790,14 @@ static void describe_replica(const struct hm_module_ctx *ctx,
                   : dataset->files && !peer->whole_ms ? hm_status_text(HM_NOT_READY)
                                                       : "ready");
     if (dataset->files) {
-        uint64_t heard = is_own ? now : contact_ms(dataset, place);
+        uint64_t last_contact = is_own ? now : contact_ms(dataset, place);
         hm_buf_printf(out,
                       ",\"latest_write_ms\":%llu,\"delay_ms\":%llu,\"response_ms\":%.3f,"
                       "\"errors\":%.4f,\"last_contact_ms\":%llu",
                       (unsigned long long)HM_STORE_MS(latest_of(dataset, place).wrote),
-                      (unsigned long long)(now > heard + DELAY_MS ? now - heard : 0),
-                      peer->response_us / 1e3, peer->errors / 1e6, (unsigned long long)heard);
+                      (unsigned long long)(now > last_contact + DELAY_MS ? now - last_contact : 0),
+                      peer->response_us / 1e3, peer->errors / 1e6,
+                      (unsigned long long)last_contact);
     }
     if (locate_node(ctx, &replica->name, &location)) {
         hm_buf_printf(out, ",\"location\":\"%.10g,%.10g\"", location.latitude, location.longitude);

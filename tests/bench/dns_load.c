@@ -93,7 +93,7 @@ static void load_udp(struct load *load, int fd)
     unsigned under_way = 0;
     double now = seconds();
     double end = now + load->seconds;
-    for (double heard = now; now < end; now = seconds()) {
+    for (double last_received = now; now < end; now = seconds()) {
         unsigned room = hm_min(UNDER_WAY - under_way, BATCH);
         for (unsigned i = 0; i < room; i++) {
             const struct question *question = next_question(load);
@@ -106,10 +106,10 @@ static void load_udp(struct load *load, int fd)
             count(load, answers[i]);
         }
         under_way -= came > 0 ? hm_min((unsigned)came, under_way) : 0;
-        heard = came > 0 ? now : heard;
-        if (now - heard > LOST_S) {
+        last_received = came > 0 ? now : last_received;
+        if (now - last_received > LOST_S) {
             under_way = 0;
-            heard = now;
+            last_received = now;
         }
     }
 }

@@ -8,7 +8,7 @@ import time
 from demo import Failed
 
 
-class Unheard(Failed):
+class MissingOutput(Failed):
     """Not everybody said in time what was waited for."""
 
 
@@ -39,17 +39,17 @@ class Voices:
                 self.selector.unregister(key.fileobj)
         return spoke
 
-    def wait(self, numbers, heard, what, seconds=60):
-        """Until `heard` is true of what each of these has said since `forget`."""
-        missing = {number for number in numbers if not heard(self.lines[number])}
+    def wait(self, numbers, is_complete, what, seconds=60):
+        """Until `is_complete` is true of what each of these has said since `forget`."""
+        missing = {number for number in numbers if not is_complete(self.lines[number])}
         end = time.monotonic() + seconds
         while missing:
             left = end - time.monotonic()
             if left <= 0:
                 some = sorted(missing)[:5]
-                raise Unheard(f"{len(missing)} of {len(self.processes)} did not say in {seconds} s: "
+                raise MissingOutput(f"{len(missing)} of {len(self.processes)} did not say in {seconds} s: "
                              f"{what} (numbers {some}; {some[0]}: {self.lines[some[0]][-800:]})")
-            missing -= {n for n in self.listen(left) & missing if heard(self.lines[n])}
+            missing -= {n for n in self.listen(left) & missing if is_complete(self.lines[n])}
 
     def listen_for(self, seconds):
         end = time.monotonic() + seconds

@@ -20,7 +20,7 @@ from own_members import FIRST, Hivemind, name_of
 from peer_serf import Serf
 from processes import busy_percent, cpu_seconds, memory_kib
 from traffic import Wire, capture, ports_of
-from event_readers import Unheard
+from event_readers import MissingOutput
 
 SIZES = "10,50,100"
 COUNT_MAX = 2000
@@ -102,7 +102,7 @@ def events(side, rounds, own_network):
             side.wait_event(f"bench-{number}", EVENT_S)
             if timed and number >= WARM_UP:
                 took.append((time.monotonic() - start) * 1000)
-        except Unheard:
+        except MissingOutput:
             lost += 1
         side.voices.listen_for(0.3)  # copies that are late; and the next does not catch up with it
         if wire:
@@ -124,15 +124,15 @@ def dies(side, number, how):
     try:
         side.wait_failed(number, others)
         took = time.monotonic() - start
-    except Unheard as unheard:
-        progress(f"{side.name}: {unheard}")
+    except MissingOutput as missing_output:
+        progress(f"{side.name}: {missing_output}")
     side.voices.end(number)
     side.voices.forget()
     side.start(number)
     try:
         side.wait_joined(number, others)
-    except Unheard as unheard:
-        progress(f"{side.name}: {unheard}")
+    except MissingOutput as missing_output:
+        progress(f"{side.name}: {missing_output}")
         took = None
     return took
 
@@ -196,10 +196,10 @@ def measured(side, count, options):
     found = {}
     try:
         measure_side(side, count, options, found)
-    except Unheard as unheard:
+    except MissingOutput as missing_output:
         if isinstance(side, Hivemind):
             raise
-        progress(f"{side.name}, {count}: {unheard}")
+        progress(f"{side.name}, {count}: {missing_output}")
     finally:
         side.stop()
     return found

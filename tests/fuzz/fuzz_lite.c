@@ -88,7 +88,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (lease.give_up_at == HM_NEVER && step == 0x7f) {
             (void)lite_lease_withdraw(&lease, now);
         }
-        HM_ASSERT(lease.keeper_count <= LITE_KEEPERS_MAX);
+        HM_ASSERT(lease.holder_count <= LITE_HOLDERS_MAX);
     }
     return 0;
 }

@@ -10,10 +10,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check_table(const struct hm_message *message)
 {
-    struct hm_text_table sheet = {0};
+    struct hm_text_table table = {0};
     struct hm_buf text = {0};
-    hm_show_table(message, &sheet);
-    hm_text_table_format(&sheet, &text);
+    hm_show_table(message, &table);
+    hm_text_table_format(&table, &text);
     for (size_t at = 0; at < text.size;) { /* for each line */
         const uint8_t *end = memchr(text.data + at, '\n', text.size - at);
         HM_ASSERT(end);
@@ -22,7 +22,7 @@ static void check_table(const struct hm_message *message)
         at += line + 1;
     }
     hm_buf_fini(&text);
-    hm_text_table_fini(&sheet);
+    hm_text_table_fini(&table);
 }
 
 static void show(struct hm_event_hosts *hosts, struct hm_message *message, struct hm_arena *arena)

@@ -362,11 +362,11 @@ static void disk_done(void *context, uint64_t number, enum hm_status status)
 static bool does_open(struct cluster_node *node, size_t from, bool stream, uint64_t cluster,
                       uint64_t starts, bool brief)
 {
-    struct cluster_heard *heard = &node->heard[from];
+    struct cluster_full_datagram *last_full = &node->last_full[from];
     if (!stream && !brief) {
-        *heard = (struct cluster_heard){.starts = starts, .header_cluster = cluster};
+        *last_full = (struct cluster_full_datagram){.starts = starts, .header_cluster = cluster};
     }
-    return !brief || (heard->starts == starts && heard->header_cluster == cluster);
+    return !brief || (last_full->starts == starts && last_full->header_cluster == cluster);
 }
 
 /* Returns true if this node can decrypt a frame for the ID `meant`: its own ID, or no ID. */
@@ -517,7 +517,7 @@ static void net_refused(void *context, size_t from, size_t to)
     struct cluster *cluster = context;
     struct hm_addr addr = cluster_addr(to);
     if (lite_at(cluster, to)) {
-        return; /* a keeper detects a dead lite host only by timeout */
+        return; /* a lease holder detects a dead lite host only by timeout */
     }
     if (lite_at(cluster, from)) {
         if (cluster->nodes[to].machine) {
@@ -604,7 +604,7 @@ void cluster_boot(struct cluster *cluster, size_t slot)
     node->paused_until = 0;
     node->wake_at = HM_NEVER;
     node->header_cluster = 0;
-    memset(node->heard, 0, sizeof node->heard);
+    memset(node->last_full, 0, sizeof node->last_full);
     node->served_count = 0;
     node->seen_index = 0;
     node->config.seed = node->config.secret = sim_between(world, 0, UINT32_MAX);

@@ -36,7 +36,7 @@ struct cluster_served {
 };
 
 /* The last full datagram from another node. Brief datagrams must match these values. */
-struct cluster_heard {
+struct cluster_full_datagram {
     uint64_t starts;
     uint64_t header_cluster;
 };
@@ -62,7 +62,8 @@ struct cluster_node {
     struct sim_disk disk;
     hm_ms wake_at;
     uint64_t header_cluster; /* cluster ID for the plaintext header */
-    struct cluster_heard heard[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX]; /* since the node's start */
+    /* By sender, since the node's start. */
+    struct cluster_full_datagram last_full[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX];
     bool stopped;
     enum hm_status stop_status;
     struct hm_id id;
@@ -155,7 +156,7 @@ struct cluster {
     struct hm_buf reply;                     /* the reply to the scenario's last request */
     size_t lite_count;
     struct cluster_lite lites[CLUSTER_LITES_MAX];
-    size_t keeper_slot; /* slot of the keeper that joined or left */
+    size_t lease_holder_slot; /* slot of the lease holder that joined or left */
     struct accident accident;
     struct attacker *attacker; /* byzantine.h; NULL: all nodes are honest */
 };

@@ -346,7 +346,7 @@ static void check_served(struct cluster_node *node, const struct hm_view *view,
         served->joined = joined ? joined : served->joined;
         served->index = member ? index : served->index;
         served->braked = host->braked;
-        served->lite = !hm_id_is_none(&host->keeper);
+        served->lite = !hm_id_is_none(&host->lease_holder);
     }
     note_gone(node, view, catalog);
 }

@@ -107,7 +107,7 @@ static bool run_churn(uint64_t seed, bool loud, struct sim_totals *totals, char 
     return run_nodes(totals, why);
 }
 
-/* Runs lite hosts with several keepers, one of which joins late. */
+/* Runs lite hosts with several lease holders, one of which joins late. */
 static bool run_lite(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     cluster_init(&cluster, seed, loud);

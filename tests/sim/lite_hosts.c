@@ -90,7 +90,7 @@ static void note_news(struct cluster_lite *lite, enum lite_news news)
         break;
     case LITE_WITHDRAWN:
     case LITE_ABANDONED:
-        end(lite, news == LITE_WITHDRAWN ? "withdrawn" : "stops, and nobody heard it");
+        end(lite, news == LITE_WITHDRAWN ? "withdrawn" : "stops without a reply");
         break;
     case LITE_NOTHING:
         break;

@@ -33,10 +33,10 @@ struct cluster_lite {
     uint32_t interval_ms;
     struct hm_buf config;
     struct lite_lease lease;
-    struct hm_buf sent;                /* the last message that it sent */
-    const struct cluster_node *keeper; /* its keeper before a keeper joined or left */
-    uint64_t let_go;                   /* value of `changes` when the log dropped the host */
-    uint64_t let_go_at;                /* log index at that time */
+    struct hm_buf sent;                      /* the last message that it sent */
+    const struct cluster_node *lease_holder; /* before a candidate joined or left */
+    uint64_t let_go;                         /* value of `changes` when the log dropped the host */
+    uint64_t let_go_at;                      /* log index at that time */
 };
 
 /* Starts cluster->lite_count lite hosts. */
@@ -60,7 +60,7 @@ size_t lites_running(const struct cluster *cluster);
 /* Schedules a check that all nodes know the host's latest change. A further change cancels the
  * check. */
 void lite_look_later(struct cluster_lite *lite);
-/* Starts the quiet phase, in which the hosts are checked continuously while one keeper joins and
- * one leaves. Only the leases of these keepers may move. */
+/* Starts the quiet phase, in which the hosts are checked continuously while one lease holder joins
+ * and one leaves. Only the leases of these lease holders may move. */
 void lites_start_quiet(struct cluster *cluster);
 void lites_check_end(struct cluster *cluster);

@@ -10,11 +10,11 @@
 #define KNOWN_MS   5000u  /* time for a change to reach all nodes, without faults */
 /* Extra time after a lease expires; the brake starts when the last lease expires. */
 #define GONE_MS     8000u
-#define COME_MS     16000u /* from the end of the faults until a keeper joins */
-#define GO_MS       24000u /* from the end of the faults until a keeper leaves */
+#define COME_MS     16000u /* from the end of the faults until a lease holder joins */
+#define GO_MS       24000u /* from the end of the faults until a lease holder leaves */
 #define REPEATED_MS 300u
 #define WATCH_MS    100u
-#define MOVED_MS    7500u /* time for that keeper's leases to move */
+#define MOVED_MS    7500u /* time for that lease holder's leases to move */
 
 bool lites_clock_is_wrong(const struct cluster *cluster, const struct hm_id *id)
 {
@@ -40,7 +40,7 @@ static hm_ms gone_after(const struct cluster_lite *lite)
     return 3 * (hm_ms)lite->interval_ms + lite->cluster->brake_ms + GONE_MS;
 }
 
-static bool is_keeper(const struct cluster_node *node)
+static bool can_hold_leases(const struct cluster_node *node)
 {
     return strcmp(node->role, "dns") == 0;
 }
@@ -57,8 +57,8 @@ static const struct hm_view *leaders_view(const struct cluster *cluster)
     return NULL;
 }
 
-/* Returns the lite host's keeper according to the leader, or NULL. */
-static struct cluster_node *keeper_of(const struct cluster_lite *lite)
+/* Returns the lite host's lease holder according to the leader, or NULL. */
+static struct cluster_node *lease_holder_of(const struct cluster_lite *lite)
 {
     struct cluster *cluster = lite->cluster;
     const struct hm_view *view = leaders_view(cluster);
@@ -67,7 +67,7 @@ static struct cluster_node *keeper_of(const struct cluster_lite *lite)
         return NULL;
     }
     for (size_t at = 0; at < cluster->count; at++) {
-        if (cluster->nodes[at].runs && hm_id_equal(&cluster->nodes[at].id, &known.keeper)) {
+        if (cluster->nodes[at].runs && hm_id_equal(&cluster->nodes[at].id, &known.lease_holder)) {
             return &cluster->nodes[at];
         }
     }
@@ -133,10 +133,10 @@ static const char *problem_of_catalog(const struct cluster_lite *lite,
 
 static bool has_lease(const struct cluster_node *node, const struct cluster_lite *lite)
 {
-    const struct hm_lite_leases *keeper = hm_node_keeper(node->node);
-    for (size_t i = 0; i < keeper->count; i++) {
-        if (hm_id_equal(&keeper->entries[i].id, &lite->id)) {
-            return keeper->entries[i].lease != NULL;
+    const struct hm_lite_leases *leases = hm_node_leases(node->node);
+    for (size_t i = 0; i < leases->count; i++) {
+        if (hm_id_equal(&leases->entries[i].id, &lite->id)) {
+            return leases->entries[i].lease != NULL;
         }
     }
     return false;
@@ -145,7 +145,7 @@ static bool has_lease(const struct cluster_node *node, const struct cluster_lite
 static void check_lease(const struct cluster_lite *lite, const struct cluster_node *node)
 {
     bool has = has_lease(node, lite);
-    bool should = lite->runs && keeper_of(lite) == node;
+    bool should = lite->runs && lease_holder_of(lite) == node;
     if (has != should) {
         sim_fail(&lite->cluster->world, "%s: %s %s", node->config.name.text,
                  has ? "keeps, beside another, or nobody," : "has no lease of", lite->name.text);
@@ -164,14 +164,14 @@ static void check_lite(const struct cluster_lite *lite)
         }
         if (node->node->is_control) {
             problem = problem_of_view(lite, hm_node_view(node->node));
-        } else if (is_keeper(node)) {
+        } else if (can_hold_leases(node)) {
             problem = problem_of_catalog(lite, hm_node_catalog(node->node));
         }
         if (problem) {
             sim_fail(&cluster->world, "%s has %s: %s %s for %llu ms", node->config.name.text,
                      problem, lite->name.text, lite->runs ? "is as it is" : "is gone",
                      (unsigned long long)(cluster->world.now - lite->changed_at));
-        } else if (is_keeper(node)) {
+        } else if (can_hold_leases(node)) {
             check_lease(lite, node);
         }
     }
@@ -235,29 +235,30 @@ void lite_look_later(struct cluster_lite *lite)
     }
 }
 
-/* ---- leases that move when a keeper joins or leaves ---- */
+/* ---- leases that move when a lease holder joins or leaves ---- */
 
-static void note_keepers(struct cluster *cluster, size_t slot)
+static void record_lease_holders(struct cluster *cluster, size_t slot)
 {
-    cluster->keeper_slot = slot;
+    cluster->lease_holder_slot = slot;
     for (size_t i = 0; i < cluster->lite_count; i++) {
-        cluster->lites[i].keeper = keeper_of(&cluster->lites[i]);
+        cluster->lites[i].lease_holder = lease_holder_of(&cluster->lites[i]);
     }
 }
 
-/* Checks that leases moved only to the keeper that joined, or from the keeper that left. */
+/* Checks that leases moved only to the lease holder that joined, or from the lease holder that
+ * left. */
 static void check_moved(void *context, uint64_t came, struct hm_bytes bytes)
 {
     (void)bytes;
     struct cluster *cluster = context;
-    const struct cluster_node *mover = &cluster->nodes[cluster->keeper_slot];
+    const struct cluster_node *mover = &cluster->nodes[cluster->lease_holder_slot];
     for (size_t i = 0; i < cluster->lite_count; i++) {
         const struct cluster_lite *lite = &cluster->lites[i];
-        const struct cluster_node *now = keeper_of(lite);
-        bool may_move = came ? now == mover : lite->keeper == mover;
-        if (lite->runs && (!now || (now != lite->keeper && !may_move))) {
+        const struct cluster_node *now = lease_holder_of(lite);
+        bool may_move = came ? now == mover : lite->lease_holder == mover;
+        if (lite->runs && (!now || (now != lite->lease_holder && !may_move))) {
             sim_fail(&cluster->world, "%s: kept by %s, as %s %s now by %s", lite->name.text,
-                     lite->keeper ? lite->keeper->config.name.text : "nobody",
+                     lite->lease_holder ? lite->lease_holder->config.name.text : "nobody",
                      mover->config.name.text, came ? "came" : "went",
                      now ? now->config.name.text : "nobody");
         }
@@ -271,7 +272,7 @@ static void come(void *context, uint64_t slot, struct hm_bytes bytes)
 {
     (void)bytes;
     struct cluster *cluster = context;
-    note_keepers(cluster, (size_t)slot);
+    record_lease_holders(cluster, (size_t)slot);
     cluster->nodes[slot].lost = false;
     cluster_boot(cluster, (size_t)slot);
     sim_after(&cluster->world, MOVED_MS, check_moved, cluster, true);
@@ -282,7 +283,7 @@ static void go(void *context, uint64_t slot, struct hm_bytes bytes)
     (void)bytes;
     struct cluster *cluster = context;
     bool power = sim_chance(&cluster->world, 500);
-    note_keepers(cluster, (size_t)slot);
+    record_lease_holders(cluster, (size_t)slot);
     cluster->nodes[slot].gone = true;
     cluster_crash(cluster, (size_t)slot, power);
     sim_net_died(&cluster->net, (size_t)slot, power);
@@ -307,7 +308,7 @@ static void watch_gone(struct cluster_lite *lite, const struct hm_view *view)
     }
 }
 
-/* Checks periodically that live lite hosts stay in service while keepers join and leave. */
+/* Checks periodically that live lite hosts stay in service while lease holders join and leave. */
 static void watch(void *context, uint64_t number, struct hm_bytes bytes)
 {
     (void)bytes;
@@ -324,7 +325,7 @@ static void watch(void *context, uint64_t number, struct hm_bytes bytes)
         }
         for (size_t at = 0; at < cluster->count; at++) {
             const struct cluster_node *node = &cluster->nodes[at];
-            if (!node->runs || !hm_node_is_ready(node->node) || !is_keeper(node)) {
+            if (!node->runs || !hm_node_is_ready(node->node) || !can_hold_leases(node)) {
                 continue;
             }
             const struct hm_catalog_host *host =

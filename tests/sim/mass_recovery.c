@@ -44,7 +44,7 @@ struct crowd_node {
     struct sim_disk disk;
     hm_ms wake_at;
     uint64_t mark;
-    uint64_t *heard; /* by slot: the mark of the last full datagram from that node */
+    uint64_t *last_marks; /* by slot: the mark of the last full datagram from that node */
 };
 
 struct crowd {
@@ -117,9 +117,9 @@ static void deliver(void *context, uint64_t number, struct hm_bytes bytes)
     bool brief = hm_get_u8(&in);
     struct hm_bytes payload = {in.at, hm_reader_left(&in)};
     if (node->runs) {
-        bool opens = !brief || node->heard[sender->slot] == mark;
+        bool opens = !brief || node->last_marks[sender->slot] == mark;
         if (!stream && !brief) {
-            node->heard[sender->slot] = mark;
+            node->last_marks[sender->slot] = mark;
         }
         if (stream || opens) {
             receive_frame(node->node, crowd->world.now, &from, stream, mark, payload);
@@ -247,7 +247,7 @@ static void configure(struct crowd *crowd, uint32_t slot, bool old)
     snprintf(name, sizeof name, "%s%u", roles[role].name, slot);
     node->crowd = crowd;
     node->slot = slot;
-    node->heard = hm_alloc(crowd->count, sizeof *node->heard);
+    node->last_marks = hm_alloc(crowd->count, sizeof *node->last_marks);
     node->modules[0] = &roles[role];
     node->config = (struct hm_node_config){.name = hm_name_of(name),
                                            .addr = addr_of(slot),
@@ -492,7 +492,7 @@ bool sim_crowd(uint64_t seed, bool loud, struct sim_totals *totals, char why[256
     for (uint32_t i = 0; i < crowd.count; i++) {
         hm_node_free(crowd.nodes[i].node);
         sim_disk_fini(&crowd.nodes[i].disk);
-        hm_free(crowd.nodes[i].heard);
+        hm_free(crowd.nodes[i].last_marks);
     }
     hm_free(crowd.nodes);
     hm_buf_fini(&crowd.reply);

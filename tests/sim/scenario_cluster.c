@@ -191,7 +191,7 @@ bool scenario_cluster_not_persisted(uint64_t seed, bool loud, struct sim_totals 
     return finish(why);
 }
 
-/* ---- a keeper that fails together with its lite host ---- */
+/* ---- a lease holder that fails together with its lite host ---- */
 
 #define FALLS        4u
 #define RETENTION_MS 1000u /* time for a starting lite host to get a lease */
@@ -214,9 +214,9 @@ static void fall_and_rise(size_t slot)
     cluster_boot(&cluster, slot);
 }
 
-/* A lite host restarts, and dies as soon as it has a lease. Its keeper and the leader crash with it
- * and restart immediately. The keeper's request may be committed after the keeper has loaded the
- * committed leases, or never. */
+/* A lite host restarts, and dies as soon as it has a lease. Its lease holder and the leader crash
+ * with it and restart immediately. The lease holder's request may be committed after the lease
+ * holder has loaded the committed leases, or never. */
 static void fall_together(struct cluster_lite *lite)
 {
     struct sim_world *world = &cluster.world;

@@ -128,7 +128,7 @@ static enum hm_status apply_config(struct hm_catalog *catalog, struct hm_catalog
     if (config->addresses_count < count) {
         held.whole = hm_bytes_copy(state->config);
     }
-    entry->ended = !hm_id_is_none(&entry->host.keeper) && config->addresses_count == 0;
+    entry->ended = !hm_id_is_none(&entry->host.lease_holder) && config->addresses_count == 0;
     hm_host_table_count(&catalog->entries, entry, &state->version, shared);
     serve_host(catalog, entry, &held);
     return HM_OK;
@@ -242,7 +242,7 @@ void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host)
         was.name = braked.name;
         was.addr = braked.addr;
         /* The lease of a braked lite client continues, but a member must rejoin. */
-        was.joined = entry && !hm_id_is_none(&entry->host.keeper) ? entry->joined : 0;
+        was.joined = entry && !hm_id_is_none(&entry->host.lease_holder) ? entry->joined : 0;
         member = &was;
     }
     if (member) {
@@ -277,7 +277,7 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
     struct hm_braked braked;
     entry->seen = true;
     entry->failed_at = 0;
-    entry->host.keeper = lite.keeper;
+    entry->host.lease_holder = lite.lease_holder;
     set_doubts(catalog, entry, hm_view_braked(catalog->view, &lite.id, &braked),
                entry->host.suspect_until);
     update_member(catalog, entry, &like);
@@ -292,7 +292,7 @@ static struct hm_catalog_entry *find_admitted(const struct hm_catalog *catalog,
                                               const struct hm_id *host)
 {
     struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, host);
-    bool admitted = entry && (!hm_id_is_none(&entry->host.keeper) ||
+    bool admitted = entry && (!hm_id_is_none(&entry->host.lease_holder) ||
                               hm_members_find(&catalog->view->members, host));
     return admitted ? entry : NULL;
 }
@@ -314,7 +314,7 @@ enum hm_status hm_catalog_push(struct hm_catalog *catalog, const struct hm_host_
         return HM_FULL;
     }
     struct hm_host_state bare = {state->host, state->version, hm_signature_cut(state->config)};
-    if (!hm_id_is_none(&entry->host.keeper) && !hm_host_config_fits_lite(bare.config)) {
+    if (!hm_id_is_none(&entry->host.lease_holder) && !hm_host_config_fits_lite(bare.config)) {
         return HM_BAD_BYTES;
     }
     enum hm_status status = apply_config(catalog, entry, &bare, true);
@@ -523,7 +523,7 @@ static void load_view(struct hm_catalog *catalog)
 static bool is_still_valid(const struct hm_catalog *catalog, const struct hm_catalog_entry *entry)
 {
     struct hm_lite lite;
-    if (!hm_id_is_none(&entry->host.keeper)) {
+    if (!hm_id_is_none(&entry->host.lease_holder)) {
         return hm_version_is_same(&entry->pushed, &entry->host.version) &&
                hm_view_lite(catalog->view, &entry->host.name, &lite) &&
                hm_id_equal(&lite.id, &entry->host.id);

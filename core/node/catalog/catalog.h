@@ -23,7 +23,7 @@ struct hm_catalog_host {
     /* The host failed, but the removal brake keeps serving it. */
     bool braked;
     /* For a lite client, the node that holds its lease; none: the host is a member. */
-    struct hm_id keeper;
+    struct hm_id lease_holder;
 };
 
 struct hm_catalog; /* opaque */

@@ -6,7 +6,7 @@
 #include "core/node/catalog/service_index.h"
 
 /* A host with its newest config, which this node serves and shares with other consumers and with
- * the keepers of lite clients. Entries do not move in memory. */
+ * the lease holders of lite clients. Entries do not move in memory. */
 struct hm_catalog_entry {
     /* `host.version` is the version of the newest config. It is retained when that config is
      * removed, so that older configs are still rejected. `host.config` is NULL or &held.config. */

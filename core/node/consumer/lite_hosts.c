@@ -10,7 +10,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/wire/host_config.h"
 
-void hm_lite_hosts_refresh_keepers(struct hm_node *node)
+void hm_lite_hosts_refresh_candidates(struct hm_node *node)
 {
     const struct hm_members *members = &node->view->members;
     HM_AUTO_FREE struct hm_peer *peers = hm_alloc(members->count + 1, sizeof *peers);
@@ -41,7 +41,7 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
     const struct hm_origin *origin = hm_incoming_origin(node, request->token);
     struct hm_peer from = origin ? origin->peer : (struct hm_peer){{{0}}, {0}};
     hm_incoming_close(node, request->token);
-    /* Reject a member's id: a keeper pushes a config before the log has validated it, and
+    /* Reject a member's id: a lease holder pushes a config before the log has validated it, and
      * consumers would accept it as the member's config. */
     if (hm_addr_is_none(&from.addr) || hm_id_is_none(&from.id) ||
         hm_members_find(&node->view->members, &from.id)) {
@@ -130,7 +130,8 @@ void hm_lite_hosts_reload(struct hm_node *node)
 
 /* ---- effects of the lease engine ---- */
 
-/* Takes over the lease of a lite client whose keeper is gone, with the client's newest config. */
+/* Takes over the lease of a lite client whose lease holder is gone, with the client's newest
+ * config. */
 static void adopt_lease(struct hm_node *node, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);

@@ -55,8 +55,8 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
     return hm_host_state_is_signed(state, node->cluster) ? HM_OK : HM_BAD_BYTES;
 }
 
-/* A member signs its own configs. The config of a lite client is built by its keeper, which can
- * be any consumer, and the client's next keepalive replaces a forged config. */
+/* A member signs its own configs. The config of a lite client is built by its lease holder, which
+ * can be any consumer, and the client's next keepalive replaces a forged config. */
 static enum hm_status handle_push(void *context, const struct hm_host_state *pushed)
 {
     struct hm_node *node = context;

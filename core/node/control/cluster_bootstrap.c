@@ -207,7 +207,7 @@ static bool does_stand(const struct hm_node *node, const struct hm_electorate *a
     return node->config.bootstrap &&
            (cluster_bootstrap->marked || node->config.root_key ||
             !hm_trust_endorsement(node).size) &&
-           hm_addr_is_none(&cluster_bootstrap->heard) &&
+           hm_addr_is_none(&cluster_bootstrap->existing_member) &&
            (hm_id_is_none(promised) || hm_id_equal(promised, &node->id)) &&
            is_majority(all->there, all) && listened;
 }
@@ -220,7 +220,7 @@ static void make_promise(struct hm_node *node, bool stands)
     bool own = hm_id_equal(&cluster_bootstrap->promise.node, &node->id);
     struct hm_promise best = {0};
     if ((!own && !hm_id_is_none(&cluster_bootstrap->promise.node)) ||
-        !hm_addr_is_none(&cluster_bootstrap->heard)) {
+        !hm_addr_is_none(&cluster_bootstrap->existing_member)) {
         return;
     }
     if (stands) {
@@ -330,9 +330,10 @@ void hm_cluster_bootstrap_on_message(struct hm_node *node, const struct hm_sende
                                   .round = reported->round,
                                   .promise = reported->promise,
                                   .last_seen_at = node->now};
-        if (hm_addr_equal(&cluster_bootstrap->heard, &sender->peer.addr) && is_certified) {
+        if (hm_addr_equal(&cluster_bootstrap->existing_member, &sender->peer.addr) &&
+            is_certified) {
             /* The node at that address was in a cluster, and has restarted with an empty disk. */
-            cluster_bootstrap->heard = (struct hm_addr){0};
+            cluster_bootstrap->existing_member = (struct hm_addr){0};
         }
     }
     if (!reported->answer && hm_data_files_are_durable(node)) {
@@ -351,7 +352,7 @@ void hm_cluster_bootstrap_on_joiner(struct hm_node *node, const struct hm_join *
 void hm_cluster_bootstrap_on_cluster_seen(struct hm_node *node, const struct hm_addr *addr)
 {
     if (!hm_addr_is_none(addr)) { /* a sender without an address must not clear the record */
-        node->cluster_bootstrap->heard = *addr;
+        node->cluster_bootstrap->existing_member = *addr;
     }
 }
 
@@ -484,14 +485,14 @@ void hm_cluster_bootstrap_on_command(struct hm_node *node, const struct hm_reque
             "cannot bootstrap a cluster: node %s is or was a member of a cluster, so its data "
             "directory is not empty. See `hivemind status`",
             node->config.name.text);
-    } else if (!hm_addr_is_none(&cluster_bootstrap->heard)) {
+    } else if (!hm_addr_is_none(&cluster_bootstrap->existing_member)) {
         hm_incoming_answer_status(
             node, request->token, HM_DENIED,
             "cannot bootstrap a cluster: %s already belongs to a cluster, which this node is "
             "joining. If that cluster has permanently lost its quorum, run `hivemind control "
             "recover` on one of its control nodes. If no control node is left, remove that address "
             "from `join`",
-            HM_ADDR_TEXT(&cluster_bootstrap->heard));
+            HM_ADDR_TEXT(&cluster_bootstrap->existing_member));
     } else if (!hm_root_key_is_set(hm_trust_root_key(node))) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
                                   "cannot bootstrap a cluster: " HM_BOOTSTRAP_NEEDS_ROOT_KEY);

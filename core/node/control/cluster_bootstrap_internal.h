@@ -34,7 +34,7 @@ struct hm_cluster_bootstrap {
     bool stood;              /* this node has announced that it is a candidate */
     size_t logged_reachable; /* number of reachable control nodes in the last logged status */
     /* Address of a member of an existing cluster; none: no cluster was detected. */
-    struct hm_addr heard;
+    struct hm_addr existing_member;
     uint64_t round; /* this node's bootstrap round; stored with `promise` in the file `promise` */
     struct hm_promise promise;
     struct hm_seat seats[HM_NODE_JOIN_MAX];

@@ -88,7 +88,7 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
 {
     HM_LOCAL(hm_buf, line);
     if (!hm_cluster_bootstrap_is_undone(node) ||
-        !hm_addr_is_none(&node->cluster_bootstrap->heard)) {
+        !hm_addr_is_none(&node->cluster_bootstrap->existing_member)) {
         return false;
     }
     if (is_stranded(node)) {

@@ -37,10 +37,10 @@ struct hm_control_node hm_control_status_voter(const struct hm_node *node,
                                   .voting = voter->voting,
                                   .leads = hm_id_equal(&leader, &voter->id)};
     if (hm_id_equal(&voter->id, &node->id) && hm_node_is_leader(node)) {
-        out.known = out.heard = true;
+        out.known = out.responsive = true;
         out.match = hm_raft_last_index(raft);
     } else {
-        out.known = hm_raft_progress(raft, node->now, &voter->id, &out.match, &out.heard);
+        out.known = hm_raft_progress(raft, node->now, &voter->id, &out.match, &out.responsive);
     }
     out.lag = out.known ? hm_raft_last_index(raft) - out.match : 0;
     return out;
@@ -64,7 +64,7 @@ static enum hm_status write_summary(const struct hm_node *node,
     size_t silent = 0;
     HM_EACH(reply->nodes, reply->nodes_count, one) {
         voting += one->voting;
-        silent += one->voting && one->known && !one->heard;
+        silent += one->voting && one->known && !one->responsive;
     }
     if (node->phase == HM_PHASE_FENCED) {
         snprintf(text, size, "fenced: %s", hm_generation_fence_text());

@@ -451,16 +451,17 @@ static void notice_removal(struct hm_node *node)
 {
     /* A leader may send one last heartbeat to a node that was removed from the log while it was
      * offline. */
-    bool heard =
+    bool in_contact =
         hm_raft_has_quorum(node->control.raft, node->now) && hm_raft_is_current(node->control.raft);
     bool known = hm_members_find(&node->view->members, &node->id) != NULL;
-    bool votes = !heard && hm_raft_votes(node->control.raft, &node->id);
+    bool votes = !in_contact && hm_raft_votes(node->control.raft, &node->id);
     hm_ms silence = votes ? VOTER_SILENCE_MS : SILENCE_MS;
-    if (node->phase != HM_PHASE_MEMBER || (heard && known) || node->event_log->silent_at == 0) {
+    if (node->phase != HM_PHASE_MEMBER || (in_contact && known) ||
+        node->event_log->silent_at == 0) {
         node->event_log->silent_at = node->now + silence;
     } else if (node->now >= node->event_log->silent_at) {
         node->event_log->silent_at = node->now + silence;
-        if (votes || (!heard && known)) {
+        if (votes || (!in_contact && known)) {
             node->upward->asks(node, NULL);
         } else {
             hm_phase_enter(node, HM_PHASE_JOINING, "not a member");

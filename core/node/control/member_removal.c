@@ -147,12 +147,12 @@ static bool is_of_stopping(const struct hm_node *node, const struct hm_report *r
 static bool is_of_former_start(struct hm_node *node, const struct hm_peer *from,
                                const struct hm_report *report)
 {
-    uint64_t heard = hm_swim_incarnation(&node->swim, &report->target);
-    bool is_outdated = report->gone && report->incarnation >> 32 < heard >> 32 &&
+    uint64_t incarnation = hm_swim_incarnation(&node->swim, &report->target);
+    bool is_outdated = report->gone && report->incarnation >> 32 < incarnation >> 32 &&
                        hm_swim_state(&node->swim, &report->target) == HM_SWIM_STATE_ALIVE;
     if (is_outdated) {
         hm_io_queue_send(node, from,
-                         &HM_MSG(alive, .target = report->target, .incarnation = heard));
+                         &HM_MSG(alive, .target = report->target, .incarnation = incarnation));
     }
     return is_outdated;
 }

@@ -110,8 +110,9 @@ static void describe_lost(const struct hm_voter *voter, const struct hm_member *
 static bool is_responsive(const struct hm_node *node, const struct hm_voter *voter)
 {
     uint64_t match;
-    bool heard = false;
-    return hm_raft_progress(node->control.raft, node->now, &voter->id, &match, &heard) && heard;
+    bool responsive = false;
+    return hm_raft_progress(node->control.raft, node->now, &voter->id, &match, &responsive) &&
+           responsive;
 }
 
 void hm_lost_voters_put_revoked(const struct hm_node *node, struct hm_buf *out)

@@ -62,8 +62,8 @@ bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, 
     struct hm_peer peer = {member->id, member->addr};
     bool needed = is_needed(node, member);
     /* The leader would ignore a report about a boot that precedes the committed boot. */
-    uint64_t heard = hm_swim_incarnation(&node->swim, &member->id) >> 32;
-    if (joined || (heard && heard < member->boot)) {
+    uint64_t observed_boot = hm_swim_incarnation(&node->swim, &member->id) >> 32;
+    if (joined || (observed_boot && observed_boot < member->boot)) {
         hm_swim_forget(&node->swim, node->now, &member->id);
     }
     if (!joined && node->catalog && !hm_member_has_role(member, "host")) {
@@ -228,7 +228,7 @@ static void refresh_consumers(struct hm_node *node)
         hm_push_set_consumers(&node->pusher, node->now, role_number, peers, count);
     }
     hm_free(peers);
-    hm_lite_hosts_refresh_keepers(node);
+    hm_lite_hosts_refresh_candidates(node);
 }
 
 /* Appends this node's neighbors on the state rings to `peers`, without duplicates, and returns

@@ -306,12 +306,13 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
         on_suspect(node, sender, &message->suspect);
         return;
     }
-    struct hm_message heard = *message;
+    struct hm_message sanitized = *message;
     /* Limit the grace period: the message is from another generation, and unverified. */
-    if (heard.kind == HM_MSG_stopping) {
-        heard.stopping.grace_s = (uint16_t)hm_min(heard.stopping.grace_s, RELAYED_GRACE_MAX_S);
+    if (sanitized.kind == HM_MSG_stopping) {
+        sanitized.stopping.grace_s =
+            (uint16_t)hm_min(sanitized.stopping.grace_s, RELAYED_GRACE_MAX_S);
     }
-    (void)hm_swim_input(&node->swim, node->now, &sender->peer, &heard);
+    (void)hm_swim_input(&node->swim, node->now, &sender->peer, &sanitized);
     if (message->kind == HM_MSG_ping) {
         hm_joining_on_member(node, &sender->peer);
         hm_view_refresh_on_member(node, sender);

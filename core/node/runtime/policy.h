@@ -78,7 +78,7 @@ enum hm_policy_quota {
     HM_QUOTA_MEMBERS = 1 << 4,   /* members per authorization record */
     HM_QUOTA_SERVICES = 1 << 5,  /* services and virtual hosts */
     HM_QUOTA_STATE = 1 << 6,     /* other replicated state */
-    HM_QUOTA_LEASES = 1 << 7,    /* lite clients that wait at a keeper */
+    HM_QUOTA_LEASES = 1 << 7,    /* lite clients that wait at a lease holder */
 };
 
 struct hm_policy {

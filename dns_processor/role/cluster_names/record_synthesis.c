@@ -332,10 +332,10 @@ static void compose_item(struct hm_dns_synthesis *composer, const struct hm_dns_
     }
     const char *holder = holders[hm_dns_build_item(composer->build, item, &none_healthy)];
     struct hm_name owner;
-    if (item->tells && none_healthy) {
+    if (item->logs_unserved && none_healthy) {
         hm_module_log(ctx, HM_LOG_WARN, "no healthy instance", "service=%s", text);
     }
-    if (item->tells && holder && hm_module_vhost(ctx, item->text, &owner)) {
+    if (item->logs_unserved && holder && hm_module_vhost(ctx, item->text, &owner)) {
         hm_module_log(ctx, HM_LOG_WARN, "virtual host not served",
                       "vhost=%s service=%s reason=\"a %s has the same name\"", text, owner.text,
                       holder);

@@ -179,7 +179,7 @@ static void publish_image(void *argument)
     if (changed || order->signed_by) {
         hm_dns_history_add(&published->history, image);
     }
-    bool tells = changed && !committed->has_changed;
+    bool must_notify = changed && !committed->has_changed;
     published->has_changed |= changed;
     committed->has_changed |= changed;
     pthread_mutex_unlock(&committed->lock);
@@ -187,7 +187,7 @@ static void publish_image(void *argument)
     hm_dns_image_release(old_plain);
     hm_dns_image_release(order->answered);
     urcu_qsbr_thread_online();
-    if (tells && !hm_module_post(committed->ctx, notify_subsystems, NULL)) {
+    if (must_notify && !hm_module_post(committed->ctx, notify_subsystems, NULL)) {
         notify_subsystems(committed->ctx, NULL); /* the simulator has only one thread */
     }
     hm_wipe(order, sizeof *order);

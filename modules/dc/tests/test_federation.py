@@ -108,15 +108,15 @@ def test_list():
         # The refusal of dc-1's change may have gone to the node that was paused: its promise ends by itself.
         until("sto cannot agree", lambda: "sto does not respond" in ber.dc("remove", "sto").stderr, 40)
         says(ber.dc("remove", "sto", "--lost"), "(list version 1003): ber, dc-1")
-        until("dc-1 has heard", lambda: "sto" not in dc1.rows())
+        until("dc-1 has learned of the removal", lambda: "sto" not in dc1.rows())
         # It returns, hears that it was removed, and can come in again.
         next(iter(sto.nodes.values())).start()
-        until("sto has heard that it was removed",
+        until("sto has learned that it was removed",
               lambda: "(list version 1004): ber, dc-1, sto" in dc1.dc("add", site("sto", sto)).stdout)
         until("sto has the list", lambda: len(sto.rows()) == 3)
         says(sto.dc("leave"), "has left the federation")
         until("it has left", lambda: list(sto.rows().values()) == ["standalone"])
-        until("ber has heard", lambda: len(ber.rows()) == 2)
+        until("ber has learned of the change", lambda: len(ber.rows()) == 2)
         # The others are gone: it leaves without them, and stays out when they return with their old list.
         says(ber.dc("add", site("sto", sto)), "list version 1006")
         until("sto has the list", lambda: len(sto.rows()) == 3)
@@ -231,11 +231,11 @@ def test_a_revoked_node_does_not_speak_for_its_dc():
         until("it knows", lambda: "has revoked" in revoked.ask("status").stdout)
         for node in others:
             node.kill()
-        heard_at = [time.monotonic()]
+        last_reachable_at = [time.monotonic()]
 
         def stays_silent():
-            heard_at[0] = heard_at[0] if "unreachable" in sto.rows()["ber"] else time.monotonic()
-            return time.monotonic() > heard_at[0] + 4
+            last_reachable_at[0] = last_reachable_at[0] if "unreachable" in sto.rows()["ber"] else time.monotonic()
+            return time.monotonic() > last_reachable_at[0] + 4
         until("ber is silent", stays_silent)
 
 

@@ -158,8 +158,8 @@ static void make_words(struct words *words, struct hm_random *random)
         uint64_t most = i % 10 == 0 ? NAMES_TEXT_BYTES_MAX : 14;
         word->size = (size_t)hm_random_below(random, most) + 1;
         for (size_t at = 0; at < word->size; at++) {
-            bool tells = at >= word->size - word->size % 14 && hm_random_below(random, 2);
-            word->text[at] = tells ? 'z' : 'a';
+            bool differs = at >= word->size - word->size % 14 && hm_random_below(random, 2);
+            word->text[at] = differs ? 'z' : 'a';
         }
     }
     sort_words(words);

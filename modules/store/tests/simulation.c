@@ -30,7 +30,7 @@
 struct node {
     struct hm_store_replica replica;
     char name[IMAGE_BYTES];
-    sqlite3 *keeper; /* keeps the file in memory while it is closed */
+    sqlite3 *anchor; /* keeps the file in memory while it is closed */
     sqlite3 *image;  /* an older copy of the file */
     int64_t skew_ms;
     uint64_t away_until; /* a step number */
@@ -224,7 +224,7 @@ static void restart(struct store_world *world, struct node *node, bool sets_back
 {
     hm_store_replica_close(&node->replica);
     if (sets_back) {
-        copy_database(node->keeper, node->image);
+        copy_database(node->anchor, node->image);
         memcpy(node->held, node->held_by_image, sizeof node->held);
         node->skew_ms++; /* never restart in the millisecond of the last stop */
     }
@@ -322,7 +322,7 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
         status = hm_store_replica_answer(&node->replica, now_ms, &message.store_pull, &answer);
         if (world->loud && !message.store_pull.copies &&
             hm_vector_needs_copy(&node->replica.has, &message.store_pull.has)) {
-            trace(world, "%zu tells %zu to copy", number_of(world, node), from);
+            trace(world, "%zu requests %zu to copy", number_of(world, node), from);
             trace_vector(world, "has", &node->replica.has);
             trace_vector(world, "asker", &message.store_pull.has);
         }
@@ -509,11 +509,11 @@ static void make_anew(struct store_world *world)
     for (size_t i = 0; i < REPLICAS; i++) {
         struct node *node = &world->nodes[i];
         hm_store_replica_close(&node->replica);
-        int result = sqlite3_exec(node->keeper,
+        int result = sqlite3_exec(node->anchor,
                                   "DELETE FROM kept; DELETE FROM replica; PRAGMA user_version = 0",
                                   NULL, NULL, NULL);
         HM_ASSERT(result == SQLITE_OK);
-        copy_database(node->image, node->keeper);
+        copy_database(node->image, node->anchor);
         memset(node->held, 0, sizeof node->held);
         memset(node->held_by_image, 0, sizeof node->held);
         node->listed = true;
@@ -718,7 +718,7 @@ static void begin(struct store_world *world)
     for (size_t i = 0; i < REPLICAS; i++) {
         struct node *node = &world->nodes[i];
         snprintf(node->name, sizeof node->name, "file:/replica%zu?vfs=memdb", i);
-        node->keeper = open_memory(node->name);
+        node->anchor = open_memory(node->name);
         node->image = open_memory(":memory:");
         node->skew_ms = (int64_t)hm_random_below(&world->random, 120000) - 60000;
         node->listed = true;
@@ -795,7 +795,7 @@ static bool sim_store_run(uint64_t seed, bool loud, struct sim_totals *totals, c
     }
     for (size_t i = 0; i < REPLICAS; i++) {
         hm_store_replica_close(&world->nodes[i].replica);
-        sqlite3_close(world->nodes[i].keeper);
+        sqlite3_close(world->nodes[i].anchor);
         sqlite3_close(world->nodes[i].image);
     }
     for (size_t i = 0; i < world->write_count; i++) {

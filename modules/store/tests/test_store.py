@@ -866,9 +866,9 @@ def test_one_stands_in():
         for node in nodes[0], *nodes[3:]:
             node.ask("store add", "blog", node.name)
 
-        def replicas(heard_ms=0):
+        def replicas(since_ms=0):
             told = nodes[0].json("store status", "blog")[0]["replicas"]
-            return [replica["node"] for replica in told if replica.get("last_contact_ms", heard_ms) >= heard_ms]
+            return [replica["node"] for replica in told if replica.get("last_contact_ms", since_ms) >= since_ms]
         for node in nodes[1:3]:
             until("others have all", lambda node=node: node.name not in replicas() or nodes[0].ask("store remove", "blog", node.name).returncode == 0)
         had = replicas()
@@ -876,7 +876,7 @@ def test_one_stands_in():
         for seconds in range(350, 1500, 350):
             clock.write_text(str(seconds))
             count = len(had) - (seconds < 600)
-            until("those that live are heard", lambda later=(time.time() + seconds + 3) * 1000, count=count: len(replicas(later)) == count)
+            until("the running replicas are in contact", lambda later=(time.time() + seconds + 3) * 1000, count=count: len(replicas(later)) == count)
         assert len(replicas()) == len(had) + 1, (had, replicas())
 
 

@@ -15,7 +15,7 @@
 
 struct pair {
     struct hm_store_replica replicas[2];
-    sqlite3 *keepers[2]; /* keep the files in memory */
+    sqlite3 *anchors[2]; /* keep the files in memory */
     struct hm_buf pushes[2];
     uint64_t now_ms;
 };
@@ -29,7 +29,7 @@ static void begin_pair(struct pair *pair)
         char name[32];
         snprintf(name, sizeof name, "file:/pair%u?vfs=memdb", i);
         assert_int_equal(
-            sqlite3_open_v2(name, &pair->keepers[i],
+            sqlite3_open_v2(name, &pair->anchors[i],
                             SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, NULL),
             SQLITE_OK);
         assert_int_equal(hm_store_replica_open(&pair->replicas[i], name, 1, i, 0, pair->now_ms + i),
@@ -43,7 +43,7 @@ static void end_pair(struct pair *pair)
 {
     for (size_t i = 0; i < 2; i++) {
         hm_store_replica_close(&pair->replicas[i]);
-        sqlite3_close(pair->keepers[i]);
+        sqlite3_close(pair->anchors[i]);
         hm_buf_fini(&pair->pushes[i]);
     }
 }
@@ -738,13 +738,13 @@ TEST(test_a_file_that_cannot_be_read)
     put(replica, "before", 1);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_OK);
     sqlite3_busy_timeout(replica->file.db, 0);
-    assert_int_equal(sqlite3_exec(pair.keepers[0], "BEGIN EXCLUSIVE", NULL, NULL, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(pair.anchors[0], "BEGIN EXCLUSIVE", NULL, NULL, NULL), SQLITE_OK);
     put(replica, "row", 1);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_IO);
     assert_true(replica->must_copy);
     hm_store_replica_tick(replica, START_MS);
     assert_true(replica->must_copy);
-    assert_int_equal(sqlite3_exec(pair.keepers[0], "COMMIT", NULL, NULL, NULL), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(pair.anchors[0], "COMMIT", NULL, NULL, NULL), SQLITE_OK);
     hm_store_replica_tick(replica, START_MS);
     assert_false(replica->must_copy);
     put(replica, "after", 1);
@@ -754,7 +754,7 @@ TEST(test_a_file_that_cannot_be_read)
     /* A corrupt file is reported with this status, so that it is closed and copied from another
      * replica. */
     assert_int_equal(
-        sqlite3_exec(pair.keepers[0], "UPDATE kept SET cells = x'00'", NULL, NULL, NULL),
+        sqlite3_exec(pair.anchors[0], "UPDATE kept SET cells = x'00'", NULL, NULL, NULL),
         SQLITE_OK);
     put(replica, "after", 1);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_DAMAGED);

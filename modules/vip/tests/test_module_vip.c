@@ -29,7 +29,7 @@ struct machine {
     hm_ms command_takes;
     hm_ms command_ends; /* when the last run of the command ends */
     struct hm_vip_received received[WRITES];
-    size_t heard_count;
+    size_t received_count;
     uint16_t port; /* port of its instance */
 };
 
@@ -232,8 +232,8 @@ bool hm_vip_open(int fds[2], bool receives)
 
 static void say(struct machine *to, const struct hm_addr *vip, uint8_t mac)
 {
-    if (to->heard_count < WRITES && !to->is_away) {
-        to->received[to->heard_count++] =
+    if (to->received_count < WRITES && !to->is_away) {
+        to->received[to->received_count++] =
             (struct hm_vip_received){.vip = *vip, .mac = {mac}, .interface = 1};
     }
 }
@@ -256,11 +256,11 @@ bool hm_vip_receive(const int fds[2], struct hm_vip_received *out)
 {
     struct machine *own = world.current;
     (void)fds;
-    if (own->heard_count == 0) {
+    if (own->received_count == 0) {
         return false;
     }
     *out = own->received[0];
-    memmove(own->received, own->received + 1, --own->heard_count * sizeof *own->received);
+    memmove(own->received, own->received + 1, --own->received_count * sizeof *own->received);
     return true;
 }
 

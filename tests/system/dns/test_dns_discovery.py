@@ -98,7 +98,7 @@ frontend web
                 until(f"it knows {count}", lambda w=wanted: ports() == w, 60)
 
 
-class TellsPort(http.server.BaseHTTPRequestHandler):
+class PortHandler(http.server.BaseHTTPRequestHandler):
     """An instance of the service: answers with its port."""
 
     def do_GET(self):
@@ -116,7 +116,7 @@ def test_caddy():
     needs("caddy")
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         port, front = free_ports(2)
-        servers = [http.server.ThreadingHTTPServer(("127.0.0.1", 0), TellsPort) for _ in range(5)]
+        servers = [http.server.ThreadingHTTPServer(("127.0.0.1", 0), PortHandler) for _ in range(5)]
         for server in servers:
             stack.callback(server.server_close)
             stack.callback(server.shutdown)

@@ -336,21 +336,21 @@ dns:
             node.ask("dns key remove", "any", "--force")
             node.ask("dns key add", "any")
 
-        def tells(text):
-            until(f"it tells: {text}", lambda: text in problem() or tries_again())
+        def wait_for_problem(text):
+            until(f"the status reports: {text}", lambda: text in problem() or tries_again())
         until("it is ready", node.is_healthy)
-        tells(f"`hivemind dns key add {KEY} --secret-file FILE`")
+        wait_for_problem(f"`hivemind dns key add {KEY} --secret-file FILE`")
         assert node.ask("dns key add", KEY).returncode == 0
-        tells(f"127.0.0.1:{port}: connection refused")
+        wait_for_problem(f"127.0.0.1:{port}: connection refused")
         key = node.ask("dns key export", KEY, "--server-type", "knot").stdout
         with running(Knot, port, []):
-            tells(f"the server does not have key {KEY} (BADKEY)")
+            wait_for_problem(f"the server does not have key {KEY} (BADKEY)")
         other = re.sub(r'secret: "?.', lambda found: found[0][:-1] + ("B" if found[0][-1] == "A" else "A"), key)
         with running(Knot, port, [], other):
-            tells(f"the server has a different secret for key {KEY}")
+            wait_for_problem(f"the server has a different secret for key {KEY}")
         with running(Knot, port, [], key, times="1 1 1w") as primary:
             clock.write_text("-1200")
-            tells("BADTIME): correct the wrong clock")
+            wait_for_problem("BADTIME): correct the wrong clock")
             clock.write_text("0")
             until("the zone is there", lambda: not problem() and serial(("127.0.0.1", dns), ZONE) == 1 or tries_again())
             primary.change(RECORDS)
@@ -363,8 +363,8 @@ dns:
         assert reply[3] & 15 == 5, reply
         until("it is told who notifies", lambda: node.logged(f"zone={ZONE} from=127.0.0.9"))
         with running(Nsd, port, [], node.ask("dns key export", KEY, "--server-type", "nsd").stdout, times="1 1 1w"):
-            tells("serial 1 is lower than the local serial 2")
-        tells("connection refused")
+            wait_for_problem("serial 1 is lower than the local serial 2")
+        wait_for_problem("connection refused")
         for word in "refused", "BADKEY", "BADSIG", "BADTIME", "serial 1 is lower":
             assert node.logged(f'"127.0.0.1:{port}: ') and word in node.log.read_text(), word
 

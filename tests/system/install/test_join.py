@@ -417,7 +417,7 @@ def test_nginx_comes_later():
         said = second.run("hivemind role remove host", check=False).stderr  # `join` has written that file
         assert "role host is set in /etc/hivemind/hivemind.yaml:" in said, said
 
-        # nginx keeps its zones when no DNS server tells them.
+        # nginx keeps its zones when no DNS server reports them.
         first.run("systemctl stop hivemind")
         for command in "hivemind join --dry-run", "systemctl stop hivemind; hivemind join --dry-run":
             assert r"corp\.test" in second.run(command).stdout
@@ -477,7 +477,7 @@ def test_the_vip_of_a_revoked_nginx():
             until(f"DNS gives {address}", lambda: [address] == [
                 socket.inet_ntoa(data) for _, _, data in (ask((first.address, 53), "shop.corp.test", A) or (0, []))[1]])
 
-        def tells(text):
+        def wait_for_doctor(text):
             until(f"doctor says: {text}", lambda: text in first.run("hivemind doctor", check=False).stdout)
 
         install(first, "nginx")
@@ -492,7 +492,7 @@ def test_the_vip_of_a_revoked_nginx():
         leads_to("10.9.0.100")
         first.run("hivemind role remove vip; hivemind revoke m2-nginx")
         leads_to("10.9.0.1")
-        tells("nginx on m2 is not a cluster member")
+        wait_for_doctor("nginx on m2 is not a cluster member")
         until("nginx has a new key", lambda: second.run(f"hivemind join {new_token(first)}", check=False).returncode == 0
               and "m2-nginx" in first.run("hivemind members --all").stdout, 60)
         leads_to("10.9.0.100")
@@ -502,7 +502,7 @@ def test_the_vip_of_a_revoked_nginx():
         first.run("hivemind drain")
         assert "nginx on that host is not a cluster member" in first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
         first.run("hivemind undrain; rm /etc/hivemind/conf.d/roles.yaml; systemctl restart hivemind")
-        tells("nginx on m2 is not a cluster member")
+        wait_for_doctor("nginx on m2 is not a cluster member")
 
 
 def voters(host):

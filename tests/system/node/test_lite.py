@@ -1,5 +1,5 @@
 """Tests hivemind-lite with real nodes. All DNS servers resolve its services immediately. It is removed when it
-withdraws or stops sending keepalives, and stays in service when its keeper fails."""
+withdraws or stops sending keepalives, and stays in service when its lease holder fails."""
 
 import re
 import signal
@@ -75,7 +75,7 @@ class Answering(Cluster):
             until(f"{server} answers {want or 'nothing'} for {name}",
                   lambda s=server: self.answer(s, name) == want, seconds)
 
-    def keeper(self, service):
+    def lease_holder(self, service):
         told = self.nodes["c1"].json("services", service)
         found = [one["reason"] for one in told or []]
         return found[0].rsplit(" ", 1)[1] if found else None
@@ -94,9 +94,9 @@ def test_registration_and_deregistration():
             until("it says that it is committed",
                   lambda: lite.said("registered through") and "committed yet" not in
                   lite.log.read_text().strip().split("\n")[-1])
-            keeper = until("somebody keeps it", lambda: cluster.keeper("video"))
-            assert keeper in ("d1", "d2")
-            assert cluster.nodes[keeper].facts()["lite.leases"] == "1 of 1 lite clients"
+            holder = until("a node holds the lease", lambda: cluster.lease_holder("video"))
+            assert holder in ("d1", "d2")
+            assert cluster.nodes[holder].facts()["lite.leases"] == "1 of 1 lite clients"
             assert cluster.nodes["c1"].members() == ["c1", "d1", "d2"]
             # Its name is its own: no member gets it, and no other lite host.
             with Lite(cluster, "CAM", "--join", cluster.join, "--service", "other:1", "--once",
@@ -165,7 +165,7 @@ def test_a_lite_client_outlives_its_lease_holder():
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080") as lite:
             cluster.answers("video", HERE)
-            first = until("somebody keeps it", lambda: cluster.keeper("video"))
+            first = until("a node holds the lease", lambda: cluster.lease_holder("video"))
             other = "d2" if first == "d1" else "d1"
             cluster.nodes[first].kill()
             outages = 0
@@ -173,23 +173,23 @@ def test_a_lite_client_outlives_its_lease_holder():
             def moved():
                 nonlocal outages
                 outages += cluster.answer(other, "video") != HERE
-                return cluster.keeper("video") == other
+                return cluster.lease_holder("video") == other
             until("the other keeps it", moved)
             end = time.monotonic() + 4  # longer than the lease that the first one had
             until("the lease of old is over", lambda: moved() and time.monotonic() > end)
             assert outages == 0
             assert lite.said("registered through")
-            # And when it dies later, the new keeper notices.
+            # And when it dies later, the new lease holder notices.
             lite.process.kill()
             cluster.answers("video", set(), servers=(other,))
 
 
 def test_both_die():
-    """Nobody tells that the lite host is gone but the lack of its word to the next keeper."""
+    """Only the missing keepalives at the next lease holder show that the lite client is gone."""
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080") as lite:
             cluster.answers("video", HERE)
-            first = until("somebody keeps it", lambda: cluster.keeper("video"))
+            first = until("a node holds the lease", lambda: cluster.lease_holder("video"))
             other = "d2" if first == "d1" else "d1"
             lite.process.kill()
             cluster.nodes[first].kill()
@@ -230,9 +230,9 @@ def test_deregistration_works_without_a_quorum():
     with Answering() as cluster:
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080") as lite:
             cluster.answers("video", HERE)
-            keeper = until("somebody keeps it", lambda: cluster.keeper("video"))
+            holder = until("a node holds the lease", lambda: cluster.lease_holder("video"))
             cluster.nodes["c1"].kill()
-            port = cluster.nodes[keeper].port
+            port = cluster.nodes[holder].port
             lite.process.kill()
             cluster.answers("video", set())
             with Lite(cluster, "cam", "--join", f"127.0.0.1:{port}", "--service",

@@ -59,7 +59,7 @@ def runs_without_a_file(directory, modules):
             places = [pathlib.Path(f"/run/hivemind/{name}.sock"), directory / "hivemind" / f"{name}.sock"]
             socket = next(place for place in places if place.exists())
             assert hivemind("emit", "deploy", "--socket", socket).returncode == 0
-            until("it is heard", lambda: re.search(r"hello.heard +1\b", hivemind(
+            until("the plugin receives the event", lambda: re.search(r"hello.received +1\b", hivemind(
                 "status", "--all", "--socket", socket).stdout))
             victim, survivor = (int(re.search(rf"kill -9 (\d+)    # {name}-{n}\n", said).group(1)) for n in (3, 2))
 
@@ -88,7 +88,7 @@ def test_what_the_document_shows():
         nodes[0].start()
         until("the first one is healthy", nodes[0].is_healthy)
         assert nodes[0].ask("emit", "deploy").returncode == 0
-        until("it is heard", lambda: nodes[0].facts().get("hello.heard") == "1")
+        until("the plugin receives the event", lambda: nodes[0].facts().get("hello.received") == "1")
 
         # A join changes something: the middleware keeps the second one out, until it is taken away.
         nodes.append(cluster.add("web2", ports[1], "load", f"join: [127.0.0.1:{ports[0]}]\nmodules: [{modules}]\n"))

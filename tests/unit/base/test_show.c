@@ -8,14 +8,14 @@
 
 static void expect_table(const struct hm_message *reply, const char *expected)
 {
-    struct hm_text_table sheet = {0};
+    struct hm_text_table table = {0};
     struct hm_buf text = {0};
-    hm_show_table(reply, &sheet);
-    hm_text_table_format(&sheet, &text);
+    hm_show_table(reply, &table);
+    hm_text_table_format(&table, &text);
     hm_put_u8(&text, 0);
     assert_string_equal(text.data, expected);
     hm_buf_fini(&text);
-    hm_text_table_fini(&sheet);
+    hm_text_table_fini(&table);
 }
 
 static void expect_json(json_t *json, const char *expected)

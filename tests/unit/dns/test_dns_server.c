@@ -493,7 +493,7 @@ TEST(test_a_port_in_use, set_up, tear_down)
 
 /* ---- sockets that outlive a server ---- */
 
-struct keeper {
+struct fd_store {
     struct {
         char name[64];
         int fd;
@@ -503,20 +503,20 @@ struct keeper {
 
 static void keep(void *context, const char *name, const int *fds, size_t count)
 {
-    struct keeper *keeper = context;
+    struct fd_store *fd_store = context;
     for (size_t i = 0; i < count; i++) {
-        assert_true(keeper->count < 16 && strlen(name) < 64 && !strchr(name, ':'));
-        snprintf(keeper->kept[keeper->count].name, sizeof keeper->kept->name, "%s", name);
-        keeper->kept[keeper->count++].fd = dup(fds[i]);
+        assert_true(fd_store->count < 16 && strlen(name) < 64 && !strchr(name, ':'));
+        snprintf(fd_store->kept[fd_store->count].name, sizeof fd_store->kept->name, "%s", name);
+        fd_store->kept[fd_store->count++].fd = dup(fds[i]);
     }
 }
 
 static int take(void *context, const char *name, size_t i)
 {
-    const struct keeper *keeper = context;
-    for (size_t at = 0; at < keeper->count; at++) {
-        if (strcmp(keeper->kept[at].name, name) == 0 && i-- == 0) {
-            return dup(keeper->kept[at].fd);
+    const struct fd_store *fd_store = context;
+    for (size_t at = 0; at < fd_store->count; at++) {
+        if (strcmp(fd_store->kept[at].name, name) == 0 && i-- == 0) {
+            return dup(fd_store->kept[at].fd);
         }
     }
     return -1;
@@ -524,24 +524,24 @@ static int take(void *context, const char *name, size_t i)
 
 static const char *kept(void *context, size_t i)
 {
-    const struct keeper *keeper = context;
-    return i < keeper->count ? keeper->kept[i].name : NULL;
+    const struct fd_store *fd_store = context;
+    return i < fd_store->count ? fd_store->kept[i].name : NULL;
 }
 
 static void drop(void *context, const char *name)
 {
-    struct keeper *keeper = context;
+    struct fd_store *fd_store = context;
     char gone[64];
     size_t left = 0;
     snprintf(gone, sizeof gone, "%s", name);
-    for (size_t i = 0; i < keeper->count; i++) {
-        if (strcmp(keeper->kept[i].name, gone) == 0) {
-            close(keeper->kept[i].fd);
+    for (size_t i = 0; i < fd_store->count; i++) {
+        if (strcmp(fd_store->kept[i].name, gone) == 0) {
+            close(fd_store->kept[i].fd);
         } else {
-            keeper->kept[left++] = keeper->kept[i];
+            fd_store->kept[left++] = fd_store->kept[i];
         }
     }
-    keeper->count = left;
+    fd_store->count = left;
 }
 
 /* Restarts the server at the same address with `threads` threads. */
@@ -559,21 +559,21 @@ TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
 {
     enum { ASKING = 32 }; /* so that each socket gets some, if there are several */
     struct running *running = *given;
-    struct keeper keeper = {0};
-    const struct hm_module_io io = {.context = &keeper,
+    struct fd_store fd_store = {0};
+    const struct hm_module_io io = {.context = &fd_store,
                                     .save_sockets = keep,
                                     .take_socket = take,
                                     .saved_name = kept,
                                     .drop_sockets = drop};
     start_on(running, "127.0.0.1", 60000);
     start_again(running, &io, 3);
-    assert_int_equal(keeper.count, 3 + 1);
+    assert_int_equal(fd_store.count, 3 + 1);
     assert_false(hm_dns_server_holds(running->server));
     const unsigned threads[] = {4, 1}; /* more than before, and fewer */
     for (size_t t = 0; t < 2; t++) {
         int requesting[ASKING];
         start_again(running, &io, threads[t]);
-        assert_int_equal(keeper.count, 4 + 1);
+        assert_int_equal(fd_store.count, 4 + 1);
         assert_true(hm_dns_server_holds(running->server));
         for (size_t i = 0; i < ASKING; i++) {
             requesting[i] = dial(running, "127.0.0.1", SOCK_DGRAM);
@@ -593,7 +593,7 @@ TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
         close(tcp);
     }
     hm_dns_server_close(running->server, 0);
-    assert_int_equal(keeper.count, 0);
+    assert_int_equal(fd_store.count, 0);
 }
 
 struct requester {

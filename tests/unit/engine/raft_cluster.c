@@ -54,8 +54,8 @@ struct node {
     uint64_t change_index; /* index of the last voter change that this leader accepted */
     uint64_t pre_term;     /* the term of the pre-votes in `pre_mask` */
     uint32_t pre_mask;
-    hm_ms heard; /* time of the last message from the leader; 0: none */
-    uint64_t heard_term;
+    hm_ms last_received; /* time of the last message from the leader; 0: none */
+    uint64_t last_received_term;
 };
 
 struct flight {
@@ -191,7 +191,8 @@ static void watch_send(struct cluster *c, struct node *node, const struct hm_mes
     size_t voters;
     switch ((int)message->kind) {
     case HM_MSG_vote_reply:
-        CHECK(!message->vote_reply.granted || !c->guarded, "a yes while a leader is heard");
+        CHECK(!message->vote_reply.granted || !c->guarded,
+              "vote granted while the leader is active");
         if (message->vote_reply.granted && !message->vote_reply.prevote) {
             CHECK(disk->term == message->vote_reply.term && hm_id_equal(&disk->vote, to),
                   "a vote in term %llu that is not on disk", LL(message->vote_reply.term));
@@ -434,16 +435,17 @@ static void deliver(struct cluster *c, const struct flight *flight)
         node->pre_term = message.vote_reply.term;
     }
     c->guarded = message.kind == HM_MSG_vote_request && !message.vote_request.transfer &&
-                 node->heard && node->heard_term == hm_raft_term(node->raft) &&
-                 hm_raft_role(node->raft) == HM_RAFT_FOLLOWER && c->now < node->heard + ELECTION_MS;
+                 node->last_received && node->last_received_term == hm_raft_term(node->raft) &&
+                 hm_raft_role(node->raft) == HM_RAFT_FOLLOWER &&
+                 c->now < node->last_received + ELECTION_MS;
     const struct hm_peer *from = &c->nodes[flight->from].me;
     enum hm_status status = hm_raft_input(node->raft, c->now, from, &message);
     CHECK(status == HM_OK || (status == HM_IO && node->disk_broken), "%s of an honest %s",
           hm_status_name(status), hm_message_name(message.kind));
     if (message.kind == HM_MSG_append && status == HM_OK &&
         message.append.term == hm_raft_term(node->raft)) {
-        node->heard = c->now;
-        node->heard_term = message.append.term;
+        node->last_received = c->now;
+        node->last_received_term = message.append.term;
     }
     hm_arena_fini(&arena);
     pump(c, node);
@@ -498,7 +500,7 @@ static void start(struct cluster *c, struct node *node)
                                     .batch_entries_max = c->batch_entries,
                                     .inflight_max = c->inflight};
     node->raft = hm_raft_new(&config, c->now);
-    node->applied = node->chain = node->commit = node->heard = node->pre_mask = 0;
+    node->applied = node->chain = node->commit = node->last_received = node->pre_mask = 0;
     node->term = node->disk.term;
     node->leads = node->disk_broken = false;
     struct disk *disk = &node->disk;
@@ -616,14 +618,14 @@ static void disturb(struct cluster *c)
         if (!node->disk_broken) {
             node->disk_broken = true;
             node->repaired_at = c->now + below(c, 300);
-            node->heard = 0;
+            node->last_received = 0;
             forget_writes(node, 0);
             hm_raft_persist_failed(node->raft, c->now);
         }
         break;
     case 5:
         hm_raft_peer_reset(node->raft, c->now, &c->nodes[below(c, NODES)].me.id);
-        node->heard = 0;
+        node->last_received = 0;
         break;
     case 6:
         (void)!hm_raft_transfer(node->raft, c->now, NULL);

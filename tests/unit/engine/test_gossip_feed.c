@@ -397,9 +397,9 @@ TEST(test_one_peer_pushes_and_one_announces)
     hm_feed_tick(&feed, 1000);
     assert_int_equal(push(&feed, 1000, 1, 1, &sent), 0);
     assert_int_equal(push(&feed, 1001, 2, 1, &sent), HM_MSG_feed_quiet);
-    assert_true(sent.feed_quiet.tells);
+    assert_true(sent.feed_quiet.wants_news);
     assert_int_equal(push(&feed, 1002, 3, 1, &sent), HM_MSG_feed_quiet);
-    assert_false(sent.feed_quiet.tells);
+    assert_false(sent.feed_quiet.wants_news);
     assert_int_equal(push(&feed, 1003, 3, 1, &sent), 0); /* it was already in flight */
     assert_int_equal(push(&feed, 2000, 3, 1, &sent), HM_MSG_feed_quiet); /* the request was lost */
 
@@ -417,7 +417,7 @@ TEST(test_one_peer_pushes_and_one_announces)
     assert_int_equal(push(&feed, 4000, 2, 3, &sent), 0);
     assert_true(feed.links[2].theirs == HM_FEED_ANNOUNCES);
     assert_int_equal(push(&feed, 4001, 1, 3, &sent), HM_MSG_feed_quiet);
-    assert_false(sent.feed_quiet.tells);
+    assert_false(sent.feed_quiet.wants_news);
     hm_feed_fini(&feed);
 }
 

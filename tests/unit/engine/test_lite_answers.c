@@ -1,28 +1,28 @@
-/* Tests a keeper's replies to individual keepalives. */
+/* Tests a lease holder's replies to individual keepalives. */
 #include "core/engine/lite_leases.h"
 #include "tests/unit/engine/net.h"
 #include "tests/unit/test.h"
 
-#define KEEPERS  6u
-#define DEVICE   KEEPERS
-#define LEASE_MS 3000u
+#define LEASE_HOLDERS 6u
+#define DEVICE        LEASE_HOLDERS
+#define LEASE_MS      3000u
 
 static struct hm_version no_version(void *, const struct hm_id *)
 {
     return (struct hm_version){0};
 }
 
-static void begin(struct hm_lite_leases *keeper)
+static void begin(struct hm_lite_leases *leases)
 {
-    struct hm_peer peers[KEEPERS];
-    for (size_t i = 0; i < KEEPERS; i++) {
+    struct hm_peer peers[LEASE_HOLDERS];
+    for (size_t i = 0; i < LEASE_HOLDERS; i++) {
         peers[i] = net_peer(i);
     }
-    hm_lite_leases_init(keeper, &peers[0].id, 1, no_version, NULL);
-    hm_lite_leases_set_candidates(keeper, 0, peers, KEEPERS);
+    hm_lite_leases_init(leases, &peers[0].id, 1, no_version, NULL);
+    hm_lite_leases_set_candidates(leases, 0, peers, LEASE_HOLDERS);
 }
 
-static struct hm_keepalive_reply send_keepalive(struct hm_lite_leases *keeper, hm_ms now,
+static struct hm_keepalive_reply send_keepalive(struct hm_lite_leases *leases, hm_ms now,
                                                 uint64_t challenge, struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, config);
@@ -30,12 +30,12 @@ static struct hm_keepalive_reply send_keepalive(struct hm_lite_leases *keeper, h
     struct hm_message reply = {0};
     struct hm_effect effect;
     hm_message_encode(&config, &HM_MSG(host_config));
-    (void)hm_lite_leases_input(keeper, now, &device,
+    (void)hm_lite_leases_input(leases, now, &device,
                                &HM_MSG(keepalive, .call = now, .challenge = challenge,
                                        .name = hm_name_of("cam"), .version = {1, 2},
                                        .lease_ms = LEASE_MS, .config = hm_buf_view(&config)),
                                NULL);
-    while (hm_outbox_pop(&keeper->outbox, &effect)) {
+    while (hm_outbox_pop(&leases->outbox, &effect)) {
         if (effect.kind == HM_EFFECT_SEND) {
             assert_int_equal(hm_message_decode_first(effect.message, arena, &reply), HM_OK);
         }
@@ -49,40 +49,40 @@ static struct hm_keepalive_reply send_keepalive(struct hm_lite_leases *keeper, h
 TEST(test_a_challenge_ends)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_lite_leases keeper;
-    begin(&keeper);
-    struct hm_keepalive_reply reply = send_keepalive(&keeper, 1, 0, &arena);
+    struct hm_lite_leases leases;
+    begin(&leases);
+    struct hm_keepalive_reply reply = send_keepalive(&leases, 1, 0, &arena);
     hm_ms now = 1000;
     for (; now < 10 * LEASE_MS; now += 1000) { /* the real client never needs a retry */
-        reply = send_keepalive(&keeper, now, reply.challenge, &arena);
+        reply = send_keepalive(&leases, now, reply.challenge, &arena);
         assert_int_equal(reply.status, HM_OK);
     }
     for (; now < 12 * LEASE_MS; now += 1000) {
-        (void)send_keepalive(&keeper, now, reply.challenge, &arena);
+        (void)send_keepalive(&leases, now, reply.challenge, &arena);
     }
-    assert_int_equal(send_keepalive(&keeper, now, reply.challenge, &arena).status, HM_REPLAYED);
-    hm_lite_leases_fini(&keeper);
+    assert_int_equal(send_keepalive(&leases, now, reply.challenge, &arena).status, HM_REPLAYED);
+    hm_lite_leases_fini(&leases);
 }
 
-/* Only the recorded keeper accepts the client at a new address, regardless of that keeper's
- * rank. */
+/* Only the recorded lease holder accepts the client at a new address, regardless of that lease
+ * holder's rank. */
 TEST(test_a_lite_client_that_is_not_kept_learns_its_recorded_lease_holder)
 {
     HM_LOCAL(hm_arena, arena);
-    for (size_t i = 0; i < KEEPERS; i++) {
-        struct hm_lite_leases keeper;
+    for (size_t i = 0; i < LEASE_HOLDERS; i++) {
+        struct hm_lite_leases leases;
         struct hm_peer recorded = net_peer(i);
         struct hm_lite lite = {net_peer(DEVICE).id,
                                hm_name_of("cam"),
                                {.family = 4, .ip = {10, 6, 6, 6}},
                                recorded.id,
                                LEASE_MS};
-        begin(&keeper);
-        hm_lite_leases_recorded(&keeper, 1, &lite, &(struct hm_version){1, 2});
-        struct hm_keepalive_reply reply = send_keepalive(&keeper, 1, 0, &arena);
+        begin(&leases);
+        hm_lite_leases_recorded(&leases, 1, &lite, &(struct hm_version){1, 2});
+        struct hm_keepalive_reply reply = send_keepalive(&leases, 1, 0, &arena);
         assert_int_equal(reply.status, HM_NOT_READY);
-        assert_non_null(HM_FIND(reply.keepers, reply.keepers_count, one,
+        assert_non_null(HM_FIND(reply.lease_holders, reply.lease_holders_count, one,
                                 hm_addr_equal(&one->addr, &recorded.addr)));
-        hm_lite_leases_fini(&keeper);
+        hm_lite_leases_fini(&leases);
     }
 }

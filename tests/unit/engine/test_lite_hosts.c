@@ -1,6 +1,6 @@
-/* Tests lite clients together with their keepers and the state machine, in virtual time, over a
- * network that drops and duplicates messages. Pushes reach all keepers after a delay, which
- * models reconciliation. Each keeper receives events in order. */
+/* Tests lite clients together with their lease holders and the state machine, in virtual time, over
+ * a network that drops and duplicates messages. Pushes reach all lease holders after a delay, which
+ * models reconciliation. Each lease holder receives events in order. */
 #include "core/engine/lite_leases.h"
 #include "core/lite/lease.h"
 #include "core/log/replica.h"
@@ -12,15 +12,15 @@
 
 #include <stdio.h>
 
-#define KEEPERS     5u
+#define HOLDERS     5u
 #define LITES       12u
-#define NODES       (KEEPERS + LITES) /* keepers first */
+#define NODES       (HOLDERS + LITES) /* lease holders first */
 #define INTERVAL_MS 1000u
 #define LEASE_MS    (3 * INTERVAL_MS)
-#define CALM_MS     8000u /* time to return to the best keeper and expire old leases */
+#define CALM_MS     8000u /* time to return to the best lease holder and expire old leases */
 #define REQUESTS    4096u
 
-struct keeper {
+struct holder {
     struct hm_lite_leases engine;
     uint64_t index; /* index of the last event that it has seen */
     bool dead;
@@ -33,13 +33,13 @@ struct lite {
     struct lite_lease lease;
     bool dead;
     bool withdrawn;
-    bool settled; /* was served by all keepers at some point */
+    bool settled; /* was served by all lease holders at some point */
 };
 
 /* A request in flight to the log or, once applied, its reply in flight. */
 struct request {
     hm_ms at;
-    size_t keeper;
+    size_t holder;
     struct hm_buf body;
     bool applied;
     struct hm_outcome outcome;
@@ -49,7 +49,7 @@ struct world {
     struct net net;
     struct hm_state *state;
     struct hm_replica replica; /* wraps `state`, as a log does */
-    struct keeper keepers[KEEPERS];
+    struct holder holders[HOLDERS];
     struct lite lites[LITES];
     struct hm_host_state best[LITES]; /* the highest pushed version; config may be empty */
     bool best_ended[LITES];
@@ -64,16 +64,16 @@ struct world {
 static size_t lite_of(const struct hm_id *id)
 {
     size_t node = net_node(id);
-    assert_in_range(node, KEEPERS, NODES - 1);
-    return node - KEEPERS;
+    assert_in_range(node, HOLDERS, NODES - 1);
+    return node - HOLDERS;
 }
 
 /* ---- the log ---- */
 
-static struct hm_outcome apply(struct world *world, size_t keeper, struct hm_bytes request)
+static struct hm_outcome apply(struct world *world, size_t holder, struct hm_bytes request)
 {
     struct hm_outcome outcome;
-    struct hm_log_request entry = {.session = net_peer(keeper).id,
+    struct hm_log_request entry = {.session = net_peer(holder).id,
                                    .seq = ++world->seq,
                                    .time_ms = world->net.now,
                                    .request = request};
@@ -81,39 +81,39 @@ static struct hm_outcome apply(struct world *world, size_t keeper, struct hm_byt
     return outcome;
 }
 
-static void apply_message(struct world *world, size_t keeper, const struct hm_message *message)
+static void apply_message(struct world *world, size_t holder, const struct hm_message *message)
 {
     struct hm_buf body = {0};
     hm_message_encode(&body, message);
-    assert_int_equal(apply(world, keeper, hm_buf_view(&body)).status, HM_OK);
+    assert_int_equal(apply(world, holder, hm_buf_view(&body)).status, HM_OK);
     hm_buf_fini(&body);
 }
 
-static struct hm_member member_of(size_t keeper)
+static struct hm_member member_of(size_t holder)
 {
-    struct hm_member member = {.id = net_peer(keeper).id,
-                               .addr = net_peer(keeper).addr,
+    struct hm_member member = {.id = net_peer(holder).id,
+                               .addr = net_peer(holder).addr,
                                .boot = 1,
                                .feeds = 3,
                                .feature = HM_FEATURE_LEVEL};
     char name[16];
-    snprintf(name, sizeof name, "k%zu", keeper);
+    snprintf(name, sizeof name, "k%zu", holder);
     member.name = hm_name_of(name);
     return member;
 }
 
-static void refresh_candidates(struct world *world, struct keeper *keeper)
+static void refresh_candidates(struct world *world, struct holder *holder)
 {
-    struct hm_peer peers[KEEPERS];
+    struct hm_peer peers[HOLDERS];
     size_t count = 0;
     const struct hm_members *members = &hm_state_view(world->state)->members;
     for (size_t i = 0; i < members->count; i++) {
         peers[count++] = (struct hm_peer){members->items[i]->id, members->items[i]->addr};
     }
-    hm_lite_leases_set_candidates(&keeper->engine, world->net.now, peers, count);
+    hm_lite_leases_set_candidates(&holder->engine, world->net.now, peers, count);
 }
 
-static void see_event(struct world *world, struct keeper *keeper, const struct hm_event *event)
+static void see_event(struct world *world, struct holder *holder, const struct hm_event *event)
 {
     struct hm_arena arena = {0};
     struct hm_message body;
@@ -121,29 +121,29 @@ static void see_event(struct world *world, struct keeper *keeper, const struct h
     if (body.kind == HM_MSG_lite_kept) {
         size_t lite = lite_of(&body.lite_kept.lite.id);
         const struct hm_version *version = &body.lite_kept.state.version;
-        keeper->recorded[lite] = true;
-        if (hm_version_is_newer(version, &keeper->seen[lite])) {
-            keeper->seen[lite] = *version;
-            keeper->served[lite] = true;
+        holder->recorded[lite] = true;
+        if (hm_version_is_newer(version, &holder->seen[lite])) {
+            holder->seen[lite] = *version;
+            holder->served[lite] = true;
         }
-        hm_lite_leases_recorded(&keeper->engine, world->net.now, &body.lite_kept.lite, version);
+        hm_lite_leases_recorded(&holder->engine, world->net.now, &body.lite_kept.lite, version);
     } else if (body.kind == HM_MSG_lite_gone) {
         size_t lite = lite_of(&body.lite_gone.id);
-        keeper->recorded[lite] = keeper->served[lite] = false;
-        keeper->seen[lite] = (struct hm_version){0, 0};
-        hm_lite_leases_gone(&keeper->engine, world->net.now, &body.lite_gone.id,
+        holder->recorded[lite] = holder->served[lite] = false;
+        holder->seen[lite] = (struct hm_version){0, 0};
+        hm_lite_leases_gone(&holder->engine, world->net.now, &body.lite_gone.id,
                             !body.lite_gone.expired);
     } else if (body.kind == HM_MSG_member_joined || body.kind == HM_MSG_member_failed) {
-        refresh_candidates(world, keeper);
+        refresh_candidates(world, holder);
     }
     hm_arena_fini(&arena);
 }
 
-static void see_events(struct world *world, struct keeper *keeper)
+static void see_events(struct world *world, struct holder *holder)
 {
     uint64_t newest = hm_state_view(world->state)->index;
-    while (keeper->index < newest && hm_random_chance(&world->net.random, 700)) {
-        see_event(world, keeper, hm_state_event(world->state, ++keeper->index));
+    while (holder->index < newest && hm_random_chance(&world->net.random, 700)) {
+        see_event(world, holder, hm_state_event(world->state, ++holder->index));
     }
 }
 
@@ -151,12 +151,12 @@ static void answer(struct world *world, const struct request *request)
 {
     struct hm_arena arena = {0};
     struct hm_message body;
-    struct keeper *keeper = &world->keepers[request->keeper];
+    struct holder *holder = &world->holders[request->holder];
     assert_int_equal(hm_message_decode_first(hm_buf_view(&request->body), &arena, &body), HM_OK);
     bool keep = body.kind == HM_MSG_request_keep;
-    if (!keeper->dead) {
+    if (!holder->dead) {
         hm_lite_leases_submitted(
-            &keeper->engine, world->net.now,
+            &holder->engine, world->net.now,
             keep ? &body.request_keep.lite.id : &body.request_lapse.id,
             keep ? &body.request_keep.state.version : &body.request_lapse.version,
             request->outcome.status, hm_bytes_of_text(request->outcome.reason));
@@ -188,7 +188,7 @@ static void run_log(struct world *world)
         }
         if (!request->applied) {
             request->applied = true;
-            request->outcome = apply(world, request->keeper, hm_buf_view(&request->body));
+            request->outcome = apply(world, request->holder, hm_buf_view(&request->body));
             forget_if_gone(world, &request->outcome);
             request->at = world->net.now + 1 + hm_random_below(&world->net.random, 20);
             continue;
@@ -202,7 +202,7 @@ static void run_log(struct world *world)
     }
 }
 
-/* ---- keepers ---- */
+/* ---- lease holders ---- */
 
 static void take_effect(struct world *world, size_t number, const struct hm_effect *effect)
 {
@@ -212,15 +212,15 @@ static void take_effect(struct world *world, size_t number, const struct hm_effe
     if (effect->kind == HM_EFFECT_SEND) {
         net_send(&world->net, number, (size_t)effect->peer.addr.port - 1, effect->message);
     } else if (effect->kind == HM_EFFECT_NOTIFY && effect->notice == HM_LITE_LEASES_ADOPT) {
-        struct keeper *keeper = &world->keepers[number];
+        struct holder *holder = &world->holders[number];
         struct hm_host_state state = {.host = id};
         /* Fails if the host is gone. */
         (void)hm_view_host(hm_state_view(world->state), &id, &arena, &state);
         struct hm_version committed = state.version;
-        if (hm_version_is_newer(&keeper->seen[lite_of(&id)], &state.version)) {
-            state.version = keeper->seen[lite_of(&id)];
+        if (hm_version_is_newer(&holder->seen[lite_of(&id)], &state.version)) {
+            state.version = holder->seen[lite_of(&id)];
         }
-        hm_lite_leases_adopt(&keeper->engine, world->net.now, &state, &committed);
+        hm_lite_leases_adopt(&holder->engine, world->net.now, &state, &committed);
     } else if (effect->kind == HM_EFFECT_APPLY) {
         assert_int_equal(hm_message_decode_first(effect->message, &arena, &message), HM_OK);
         if (message.kind == HM_MSG_push) {
@@ -240,7 +240,7 @@ static void take_effect(struct world *world, size_t number, const struct hm_effe
             struct request *request = &world->requests[world->request_count++];
             *request =
                 (struct request){.at = world->net.now + 1 + hm_random_below(&world->net.random, 30),
-                                 .keeper = number};
+                                 .holder = number};
             hm_buf_append(&request->body, effect->message.data, effect->message.size);
         }
     }
@@ -250,7 +250,7 @@ static void take_effect(struct world *world, size_t number, const struct hm_effe
 static void drain(struct world *world, size_t number)
 {
     struct hm_effect effect;
-    while (hm_outbox_pop(&world->keepers[number].engine.outbox, &effect)) {
+    while (hm_outbox_pop(&world->holders[number].engine.outbox, &effect)) {
         struct hm_effect copy = effect;
         copy.message = hm_bytes_copy(effect.message);
         take_effect(world, number, &copy);
@@ -258,39 +258,39 @@ static void drain(struct world *world, size_t number)
     }
 }
 
-static void see_pushes(struct world *world, struct keeper *keeper)
+static void see_pushes(struct world *world, struct holder *holder)
 {
     for (size_t i = 0; i < LITES; i++) {
-        if (keeper->recorded[i] && hm_version_is_newer(&world->best[i].version, &keeper->seen[i]) &&
+        if (holder->recorded[i] && hm_version_is_newer(&world->best[i].version, &holder->seen[i]) &&
             hm_random_chance(&world->net.random, 100)) {
-            keeper->seen[i] = world->best[i].version;
-            keeper->served[i] = !world->best_ended[i];
-            hm_lite_leases_pushed(&keeper->engine, world->net.now, &world->best[i]);
+            holder->seen[i] = world->best[i].version;
+            holder->served[i] = !world->best_ended[i];
+            hm_lite_leases_pushed(&holder->engine, world->net.now, &world->best[i]);
         }
     }
 }
 
-/* The newest version that this keeper's node has as a consumer. */
+/* The newest version that this lease holder's node has as a consumer. */
 static struct hm_version version_seen(void *context, const struct hm_id *id)
 {
-    return ((const struct keeper *)context)->seen[lite_of(id)];
+    return ((const struct holder *)context)->seen[lite_of(id)];
 }
 
-static void start_keeper(struct world *world, size_t number)
+static void start_holder(struct world *world, size_t number)
 {
-    struct keeper *keeper = &world->keepers[number];
+    struct holder *holder = &world->holders[number];
     struct hm_id id = net_peer(number).id;
-    *keeper = (struct keeper){0};
-    hm_lite_leases_init(&keeper->engine, &id, hm_random_u64(&world->net.random), version_seen,
-                        keeper);
-    hm_lite_leases_set_cluster(&keeper->engine, 7);
-    refresh_candidates(world, keeper);
+    *holder = (struct holder){0};
+    hm_lite_leases_init(&holder->engine, &id, hm_random_u64(&world->net.random), version_seen,
+                        holder);
+    hm_lite_leases_set_cluster(&holder->engine, 7);
+    refresh_candidates(world, holder);
 }
 
-static void kill_keeper(struct world *world, size_t number)
+static void kill_holder(struct world *world, size_t number)
 {
-    world->keepers[number].dead = true;
-    hm_lite_leases_fini(&world->keepers[number].engine);
+    world->holders[number].dead = true;
+    hm_lite_leases_fini(&world->holders[number].engine);
 }
 
 /* ---- lite hosts ---- */
@@ -300,13 +300,13 @@ static void start_lite(struct world *world, size_t number, uint64_t boot)
     struct lite *lite = &world->lites[number];
     char name[16];
     snprintf(name, sizeof name, "lite-%zu", number);
-    *lite = (struct lite){.lease = {.id = net_peer(KEEPERS + number).id,
+    *lite = (struct lite){.lease = {.id = net_peer(HOLDERS + number).id,
                                     .name = hm_name_of(name),
                                     .version = {boot, 2},
                                     .config = hm_buf_view(&world->config),
                                     .interval_ms = INTERVAL_MS}};
-    struct hm_addr joins[] = {net_peer(number % KEEPERS).addr,
-                              net_peer((number + 1) % KEEPERS).addr};
+    struct hm_addr joins[] = {net_peer(number % HOLDERS).addr,
+                              net_peer((number + 1) % HOLDERS).addr};
     lite_lease_set_joins(&lite->lease, joins, 2);
     lite_lease_start(&lite->lease, world->net.now);
 }
@@ -319,8 +319,8 @@ static void tick_lite(struct world *world, size_t number)
     if (lite_lease_tick(&lite->lease, world->net.now, &payload, &news)) {
         size_t to = (size_t)lite->lease.current.port - 1;
         assert_true(payload.size <= HM_WIRE_DATAGRAM_BYTES_MAX);
-        assert_in_range(to, 0, KEEPERS - 1);
-        net_send(&world->net, KEEPERS + number, to,
+        assert_in_range(to, 0, HOLDERS - 1);
+        net_send(&world->net, HOLDERS + number, to,
                  (struct hm_bytes){payload.data + 17, payload.size - 17});
     }
     lite->withdrawn = lite->withdrawn || news == LITE_ABANDONED;
@@ -346,8 +346,8 @@ static void look(struct world *world)
     for (size_t i = 0; i < LITES; i++) {
         struct lite *lite = &world->lites[i];
         bool all = true;
-        for (size_t j = 0; j < KEEPERS; j++) {
-            all = all && (world->keepers[j].dead || world->keepers[j].served[i]);
+        for (size_t j = 0; j < HOLDERS; j++) {
+            all = all && (world->holders[j].dead || world->holders[j].served[i]);
         }
         if (lite->dead || lite->withdrawn || lite->lease.withdrawing) {
             lite->settled = false;
@@ -366,14 +366,14 @@ static void step(struct world *world)
     size_t to;
     world->net.now++;
     while (net_take(&world->net, &from, &to, &message)) {
-        if (to >= KEEPERS && !world->lites[to - KEEPERS].dead) {
-            lite_receives(world, to - KEEPERS, &message);
-        } else if (to < KEEPERS && !world->keepers[to].dead) {
+        if (to >= HOLDERS && !world->lites[to - HOLDERS].dead) {
+            lite_receives(world, to - HOLDERS, &message);
+        } else if (to < HOLDERS && !world->holders[to].dead) {
             struct hm_peer peer = net_peer(from);
-            (void)hm_lite_leases_input(&world->keepers[to].engine, world->net.now, &peer, &message,
+            (void)hm_lite_leases_input(&world->holders[to].engine, world->net.now, &peer, &message,
                                        NULL);
-        } else if (to < KEEPERS && !world->lites[from - KEEPERS].dead) {
-            lite_lease_unreachable(&world->lites[from - KEEPERS].lease, world->net.now);
+        } else if (to < HOLDERS && !world->lites[from - HOLDERS].dead) {
+            lite_lease_unreachable(&world->lites[from - HOLDERS].lease, world->net.now);
         }
     }
     for (size_t i = 0; i < LITES; i++) {
@@ -382,12 +382,12 @@ static void step(struct world *world)
         }
     }
     run_log(world);
-    for (size_t i = 0; i < KEEPERS; i++) {
-        struct keeper *keeper = &world->keepers[i];
-        if (!keeper->dead) {
-            see_events(world, keeper);
-            see_pushes(world, keeper);
-            hm_lite_leases_tick(&keeper->engine, world->net.now);
+    for (size_t i = 0; i < HOLDERS; i++) {
+        struct holder *holder = &world->holders[i];
+        if (!holder->dead) {
+            see_events(world, holder);
+            see_pushes(world, holder);
+            hm_lite_leases_tick(&holder->engine, world->net.now);
             drain(world, i);
         }
     }
@@ -421,13 +421,13 @@ static struct world *found(uint64_t seed, uint32_t loss_permille)
         world, 0,
         &(struct hm_message){.kind = HM_MSG_request_bootstrap,
                              .request_bootstrap = {.cluster = 7, .first_member = member_of(0)}});
-    for (size_t i = 1; i < KEEPERS; i++) {
+    for (size_t i = 1; i < HOLDERS; i++) {
         apply_message(world, i,
                       &(struct hm_message){.kind = HM_MSG_request_join,
                                            .request_join = {.member = member_of(i)}});
     }
-    for (size_t i = 0; i < KEEPERS; i++) {
-        start_keeper(world, i);
+    for (size_t i = 0; i < HOLDERS; i++) {
+        start_holder(world, i);
     }
     for (size_t i = 0; i < LITES; i++) {
         start_lite(world, i, 1);
@@ -437,9 +437,9 @@ static struct world *found(uint64_t seed, uint32_t loss_permille)
 
 static void finish(struct world *world)
 {
-    for (size_t i = 0; i < KEEPERS; i++) {
-        if (!world->keepers[i].dead) {
-            hm_lite_leases_fini(&world->keepers[i].engine);
+    for (size_t i = 0; i < HOLDERS; i++) {
+        if (!world->holders[i].dead) {
+            hm_lite_leases_fini(&world->holders[i].engine);
         }
     }
     for (size_t i = 0; i < world->request_count; i++) {
@@ -452,60 +452,60 @@ static void finish(struct world *world)
     hm_free(world);
 }
 
-/* Drops the requests that were in flight when their keeper died. */
-static void drop_requests(struct world *world, size_t keeper)
+/* Drops the requests that were in flight when their lease holder died. */
+static void drop_requests(struct world *world, size_t holder)
 {
     for (size_t i = world->request_count; i-- > 0;) {
-        if (world->requests[i].keeper == keeper) {
+        if (world->requests[i].holder == holder) {
             hm_buf_fini(&world->requests[i].body);
             world->requests[i] = world->requests[--world->request_count];
         }
     }
 }
 
-static void fail_keeper(struct world *world, size_t number)
+static void fail_holder(struct world *world, size_t number)
 {
     struct hm_node_ref gone = {.id = net_peer(number).id};
-    apply_message(world, (number + 1) % KEEPERS,
+    apply_message(world, (number + 1) % HOLDERS,
                   &(struct hm_message){.kind = HM_MSG_request_fail,
                                        .request_fail = {.nodes = &gone, .nodes_count = 1}});
 }
 
-static const struct hm_lease *lease_of(const struct world *world, size_t lite, size_t *keeper)
+static const struct hm_lease *lease_of(const struct world *world, size_t lite, size_t *holder)
 {
     const struct hm_lease *found = NULL;
-    for (size_t i = 0; i < KEEPERS; i++) {
-        const struct hm_lite_leases *engine = &world->keepers[i].engine;
-        for (size_t j = 0; j < engine->count && !world->keepers[i].dead; j++) {
+    for (size_t i = 0; i < HOLDERS; i++) {
+        const struct hm_lite_leases *engine = &world->holders[i].engine;
+        for (size_t j = 0; j < engine->count && !world->holders[i].dead; j++) {
             if (engine->entries[j].lease && lite_of(&engine->entries[j].id) == lite) {
-                assert_null(found); /* at most one keeper */
+                assert_null(found); /* at most one lease holder */
                 found = engine->entries[j].lease;
-                *keeper = i;
+                *holder = i;
             }
         }
     }
     return found;
 }
 
-/* Asserts that exactly the running lite clients are in the log, have a running keeper, and are
- * served by all nodes. */
+/* Asserts that exactly the running lite clients are in the log, have a running lease holder, and
+ * are served by all nodes. */
 static void assert_calm(const struct world *world)
 {
     for (size_t i = 0; i < LITES; i++) {
         const struct lite *lite = &world->lites[i];
         bool alive = !lite->dead && !lite->withdrawn;
         struct hm_lite record;
-        size_t keeper = 0;
+        size_t holder = 0;
         bool recorded = hm_view_lite(hm_state_view(world->state), &lite->lease.name, &record);
-        const struct hm_lease *lease = lease_of(world, i, &keeper);
+        const struct hm_lease *lease = lease_of(world, i, &holder);
         assert_int_equal(recorded, alive);
         assert_int_equal(lease != NULL, alive);
-        for (size_t j = 0; j < KEEPERS; j++) {
-            assert_true(world->keepers[j].dead || world->keepers[j].served[i] == alive);
+        for (size_t j = 0; j < HOLDERS; j++) {
+            assert_true(world->holders[j].dead || world->holders[j].served[i] == alive);
         }
         if (alive) { /* the client's view may lag while replies are lost */
-            struct hm_id id = net_peer(keeper).id;
-            assert_true(hm_id_equal(&record.keeper, &id));
+            struct hm_id id = net_peer(holder).id;
+            assert_true(hm_id_equal(&record.lease_holder, &id));
             assert_true(world->net.loss_permille || (lite->lease.kept && lite->lease.committed));
         }
     }
@@ -525,7 +525,7 @@ TEST(test_all_are_kept_and_go)
         assert_calm(world);
         world->lites[1].dead = true;
         run_for(world, LEASE_MS - 1500);
-        assert_true(world->keepers[0].served[1]); /* not before the lease is over */
+        assert_true(world->holders[0].served[1]); /* not before the lease is over */
         run_for(world, 2500);
         assert_calm(world);
         start_lite(world, 1, 2); /* returns after a restart */
@@ -547,11 +547,11 @@ TEST(test_a_lost_lease_holder_causes_no_outage)
         run_for(world, CALM_MS);
         assert_calm(world);
         world->net.loss_permille = loss;
-        size_t lost = seed % KEEPERS;
-        kill_keeper(world, lost);
-        world->lites[seed % LITES].dead = true; /* possibly a client of the lost keeper */
+        size_t lost = seed % HOLDERS;
+        kill_holder(world, lost);
+        world->lites[seed % LITES].dead = true; /* possibly a client of the lost lease holder */
         run_for(world, 300);
-        fail_keeper(world, lost);
+        fail_holder(world, lost);
         run_for(world, 3 * LEASE_MS);
         world->net.loss_permille = 0;
         run_for(world, CALM_MS);
@@ -561,18 +561,18 @@ TEST(test_a_lost_lease_holder_causes_no_outage)
     }
 }
 
-/* A keeper that resumes after a pause ends leases that other keepers now hold. A poke repairs
- * this within one round trip. */
+/* A lease holder that resumes after a pause ends leases that other lease holders now hold. A poke
+ * repairs this within one round trip. */
 TEST(test_a_lease_holder_that_returns_takes_nothing)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct world *world = found(seed, 0);
         run_for(world, 5000);
-        size_t paused = seed % KEEPERS;
-        struct keeper kept = world->keepers[paused];
-        world->keepers[paused].dead = true; /* paused: neither receives nor sends */
+        size_t paused = seed % HOLDERS;
+        struct holder kept = world->holders[paused];
+        world->holders[paused].dead = true; /* paused: neither receives nor sends */
         run_for(world, 4 * LEASE_MS);
-        world->keepers[paused] = kept; /* resumes with leases that have expired */
+        world->holders[paused] = kept; /* resumes with leases that have expired */
         size_t before = world->outages;
         run_for(world, 4000);
         assert_calm(world);
@@ -593,27 +593,27 @@ TEST(test_without_quorum_they_end_and_return)
         world->quorum = false;
         world->lites[3].dead = true;
         run_for(world, LEASE_MS + 3000);
-        for (size_t i = 0; i < KEEPERS; i++) {
+        for (size_t i = 0; i < HOLDERS; i++) {
             for (size_t j = 0; j < LITES; j++) {
-                assert_int_equal(world->keepers[i].served[j], j != 3);
+                assert_int_equal(world->holders[i].served[j], j != 3);
             }
         }
         if (seed % 2) {
             start_lite(world, 3, 1);
             run_for(world, 4000);
-            for (size_t i = 0; i < KEEPERS; i++) {
-                assert_true(world->keepers[i].served[3]);
+            for (size_t i = 0; i < HOLDERS; i++) {
+                assert_true(world->holders[i].served[3]);
             }
         }
         world->quorum = true;
-        /* The reporting keeper dies before its report is committed, so the next keeper repeats
-         * the report. */
+        /* The reporting lease holder dies before its report is committed, so the next lease holder
+         * repeats the report. */
         if (seed % 2 == 0) {
-            size_t keeper = KEEPERS;
-            assert_non_null(lease_of(world, 3, &keeper));
-            kill_keeper(world, keeper);
-            drop_requests(world, keeper);
-            fail_keeper(world, keeper);
+            size_t holder = HOLDERS;
+            assert_non_null(lease_of(world, 3, &holder));
+            kill_holder(world, holder);
+            drop_requests(world, holder);
+            fail_holder(world, holder);
         }
         world->net.loss_permille = 0;
         run_for(world, CALM_MS);
@@ -622,7 +622,7 @@ TEST(test_without_quorum_they_end_and_return)
     }
 }
 
-/* Without a quorum there is no global count, so each keeper counts its own clients. A single
+/* Without a quorum there is no global count, so each lease holder counts its own clients. A single
  * failed client is removed soon, but a mass failure is held for the duration of the removal
  * brake. */
 TEST(test_without_quorum_many_are_held)
@@ -639,16 +639,16 @@ TEST(test_without_quorum_many_are_held)
     size_t held = 0;
     size_t checked = 0;
     for (size_t i = 0; i < LITES; i++) {
-        size_t keeper = KEEPERS;
-        (void)lease_of(world, i, &keeper);
-        checked += world->keepers[keeper].engine.leases >= 3;
-        held += world->keepers[keeper].engine.leases >= 3 && world->keepers[0].served[i];
+        size_t holder = HOLDERS;
+        (void)lease_of(world, i, &holder);
+        checked += world->holders[holder].engine.lease_count >= 3;
+        held += world->holders[holder].engine.lease_count >= 3 && world->holders[0].served[i];
     }
     assert_true(checked > 0);
     assert_int_equal(held, checked);
     run_for(world, 30000);
     for (size_t i = 0; i < LITES; i++) {
-        assert_false(world->keepers[0].served[i]);
+        assert_false(world->holders[0].served[i]);
     }
     finish(world);
 }
@@ -659,7 +659,7 @@ TEST(test_chaos_ends_in_calm)
     for (uint64_t seed = 1; seed <= 30; seed++) {
         struct world *world = found(seed, 100);
         struct hm_random *random = &world->net.random;
-        size_t lost = KEEPERS;
+        size_t lost = HOLDERS;
         for (int round = 0; round < 12; round++) {
             size_t lite = (size_t)hm_random_below(random, LITES);
             world->quorum = hm_random_chance(random, 700);
@@ -671,16 +671,16 @@ TEST(test_chaos_ends_in_calm)
             } else if (hm_random_chance(random, 300) && !world->lites[lite].dead) {
                 (void)lite_lease_withdraw(&world->lites[lite].lease, world->net.now);
             }
-            if (lost == KEEPERS && hm_random_chance(random, 500)) {
-                lost = (size_t)hm_random_below(random, KEEPERS);
-                kill_keeper(world, lost);
-                fail_keeper(world, lost);
-            } else if (lost < KEEPERS && hm_random_chance(random, 500)) {
+            if (lost == HOLDERS && hm_random_chance(random, 500)) {
+                lost = (size_t)hm_random_below(random, HOLDERS);
+                kill_holder(world, lost);
+                fail_holder(world, lost);
+            } else if (lost < HOLDERS && hm_random_chance(random, 500)) {
                 apply_message(world, lost,
                               &(struct hm_message){.kind = HM_MSG_request_join,
                                                    .request_join = {.member = member_of(lost)}});
-                start_keeper(world, lost);
-                lost = KEEPERS;
+                start_holder(world, lost);
+                lost = HOLDERS;
             }
             run_for(world, 500 + hm_random_below(random, 3000));
         }
@@ -692,13 +692,13 @@ TEST(test_chaos_ends_in_calm)
     }
 }
 
-/* Drains the keeper's outbox. Returns the number of pushes, and stores the last keepalive reply
- * in `reported`. */
-static size_t pushes_of(struct hm_lite_leases *keeper, struct hm_keepalive_reply *reported)
+/* Drains the lease holder's outbox. Returns the number of pushes, and stores the last keepalive
+ * reply in `reported`. */
+static size_t pushes_of(struct hm_lite_leases *leases, struct hm_keepalive_reply *reported)
 {
     struct hm_effect effect;
     size_t pushes = 0;
-    while (hm_outbox_pop(&keeper->outbox, &effect)) {
+    while (hm_outbox_pop(&leases->outbox, &effect)) {
         struct hm_arena arena = {0};
         struct hm_message message;
         if (effect.kind != HM_EFFECT_NOTIFY) {
@@ -719,7 +719,7 @@ static struct hm_version version_told(void *context, const struct hm_id *id)
     return *(const struct hm_version *)context;
 }
 
-static enum hm_status keep_new(struct hm_lite_leases *keeper, size_t number)
+static enum hm_status keep_new(struct hm_lite_leases *leases, size_t number)
 {
     HM_LOCAL(hm_buf, config);
     struct hm_keepalive_reply reported = {0};
@@ -728,70 +728,70 @@ static enum hm_status keep_new(struct hm_lite_leases *keeper, size_t number)
     struct hm_message alive =
         HM_MSG(keepalive, .call = 1, .name = hm_name_of("cam"), .version = {2, 2},
                .lease_ms = LEASE_MS, .config = hm_buf_view(&config));
-    (void)!hm_lite_leases_input(keeper, 1, &from, &alive, NULL);
-    (void)pushes_of(keeper, &reported);
+    (void)!hm_lite_leases_input(leases, 1, &from, &alive, NULL);
+    (void)pushes_of(leases, &reported);
     alive.keepalive.challenge = reported.challenge;
-    enum hm_status status = hm_lite_leases_input(keeper, 1, &from, &alive, NULL);
-    (void)pushes_of(keeper, &reported);
+    enum hm_status status = hm_lite_leases_input(leases, 1, &from, &alive, NULL);
+    (void)pushes_of(leases, &reported);
     return status;
 }
 
 TEST(test_few_wait_for_the_log)
 {
-    struct hm_lite_leases keeper;
+    struct hm_lite_leases leases;
     struct hm_peer self = net_peer(0);
-    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &(struct hm_version){0});
-    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_init(&leases, &self.id, 1, version_told, &(struct hm_version){0});
+    hm_lite_leases_set_candidates(&leases, 0, &self, 1);
     for (size_t i = 1; i <= 4096; i++) {
-        assert_int_equal(keep_new(&keeper, i), HM_OK);
+        assert_int_equal(keep_new(&leases, i), HM_OK);
     }
-    assert_int_equal(keep_new(&keeper, 5000), HM_FULL);
-    struct hm_lite record = {.id = net_peer(5001).id, .keeper = self.id};
-    hm_lite_leases_recorded(&keeper, 1, &record, &(struct hm_version){1, 2});
-    assert_int_equal(keep_new(&keeper, 5001), HM_OK);
+    assert_int_equal(keep_new(&leases, 5000), HM_FULL);
+    struct hm_lite record = {.id = net_peer(5001).id, .lease_holder = self.id};
+    hm_lite_leases_recorded(&leases, 1, &record, &(struct hm_version){1, 2});
+    assert_int_equal(keep_new(&leases, 5001), HM_OK);
     record.id = net_peer(1).id;
-    hm_lite_leases_recorded(&keeper, 1, &record, &(struct hm_version){2, 2});
-    assert_int_equal(keep_new(&keeper, 5000), HM_OK);
-    hm_lite_leases_fini(&keeper);
+    hm_lite_leases_recorded(&leases, 1, &record, &(struct hm_version){2, 2});
+    assert_int_equal(keep_new(&leases, 5000), HM_OK);
+    hm_lite_leases_fini(&leases);
 }
 
 /* Ends the lease of a client in its second boot, while the log has the version `recorded`.
  * Returns the number of resulting pushes. */
 static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
 {
-    struct hm_lite_leases keeper;
+    struct hm_lite_leases leases;
     struct hm_version known = {0};
     struct hm_keepalive_reply reported = {0};
     struct hm_buf config = {0};
     struct hm_peer self = net_peer(0);
-    struct hm_peer from = net_peer(KEEPERS);
-    struct hm_lite record = {.id = from.id, .name = hm_name_of("cam"), .keeper = self.id};
+    struct hm_peer from = net_peer(HOLDERS);
+    struct hm_lite record = {.id = from.id, .name = hm_name_of("cam"), .lease_holder = self.id};
     hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config});
-    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &known);
-    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
+    hm_lite_leases_init(&leases, &self.id, 1, version_told, &known);
+    hm_lite_leases_set_candidates(&leases, 0, &self, 1);
     struct hm_message alive = {.kind = HM_MSG_keepalive,
                                .keepalive = {.call = 1,
                                              .name = record.name,
                                              .version = {2, 2},
                                              .lease_ms = LEASE_MS,
                                              .config = hm_buf_view(&config)}};
-    assert_int_equal(hm_lite_leases_input(&keeper, 1, &from, &alive, NULL), HM_REPLAYED);
-    assert_int_equal(pushes_of(&keeper, &reported), 0);
+    assert_int_equal(hm_lite_leases_input(&leases, 1, &from, &alive, NULL), HM_REPLAYED);
+    assert_int_equal(pushes_of(&leases, &reported), 0);
     alive.keepalive.challenge = reported.challenge;
-    assert_int_equal(hm_lite_leases_input(&keeper, 2, &from, &alive, NULL), HM_OK);
-    assert_int_equal(pushes_of(&keeper, &reported), 1);
+    assert_int_equal(hm_lite_leases_input(&leases, 2, &from, &alive, NULL), HM_OK);
+    assert_int_equal(pushes_of(&leases, &reported), 1);
     known = (struct hm_version){2, 2};
-    hm_lite_leases_recorded(&keeper, 3, &record, recorded);
-    assert_int_equal(pushes_of(&keeper, &reported), 0);
+    hm_lite_leases_recorded(&leases, 3, &record, recorded);
+    assert_int_equal(pushes_of(&leases, &reported), 0);
     known = (struct hm_version){0};
-    hm_lite_leases_gone(&keeper, 4, &from.id, withdrew);
-    size_t pushes = pushes_of(&keeper, &reported);
-    hm_lite_leases_fini(&keeper);
+    hm_lite_leases_gone(&leases, 4, &from.id, withdrew);
+    size_t pushes = pushes_of(&leases, &reported);
+    hm_lite_leases_fini(&leases);
     hm_buf_fini(&config);
     return pushes;
 }
 
-/* A keeper that has just started reads about the ends of earlier boots. Each makes consumers
+/* A lease holder that has just started reads about the ends of earlier boots. Each makes consumers
  * forget the pushed config, even that of a later boot. A client that withdrew, here or at
  * another member, stays removed. */
 TEST(test_the_end_of_an_earlier_life_is_answered)
@@ -802,45 +802,45 @@ TEST(test_the_end_of_an_earlier_life_is_answered)
     assert_int_equal(pushes_when_gone(&(struct hm_version){2, 2}, true), 0);
 }
 
-/* A keeper crashed together with a lite client, and learns from its peers of a push that never
- * reached the log. According to the log, it is still the keeper, so no other node would end the
- * lease. The keeper has no config for the version that it learned from its peers. */
+/* A lease holder crashed together with a lite client, and learns from its peers of a push that
+ * never reached the log. According to the log, it is still the lease holder, so no other node would
+ * end the lease. The lease holder has no config for the version that it learned from its peers. */
 TEST(test_what_was_pushed_before_a_fall_ends)
 {
-    struct hm_lite_leases keeper;
+    struct hm_lite_leases leases;
     struct hm_keepalive_reply reported = {0};
     struct hm_buf config = {0};
-    struct hm_address own = {.addr = net_peer(KEEPERS).addr};
+    struct hm_address own = {.addr = net_peer(HOLDERS).addr};
     struct hm_peer self = net_peer(0);
-    struct hm_peer from = net_peer(KEEPERS);
+    struct hm_peer from = net_peer(HOLDERS);
     struct hm_lite record = {
-        .id = from.id, .name = hm_name_of("cam"), .keeper = self.id, .lease_ms = LEASE_MS};
+        .id = from.id, .name = hm_name_of("cam"), .lease_holder = self.id, .lease_ms = LEASE_MS};
     own.addr.port = 0;
     hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config,
                                                     .host_config = {&own, 1, NULL, 0, NULL, 0}});
     struct hm_host_state state = {from.id, {1, 2}, hm_buf_view(&config)};
-    hm_lite_leases_init(&keeper, &self.id, 1, version_told, &state.version);
-    hm_lite_leases_set_candidates(&keeper, 0, &self, 1);
-    hm_lite_leases_recorded(&keeper, 1, &record, &state.version);
-    hm_lite_leases_adopt(&keeper, 1, &state, &state.version);
+    hm_lite_leases_init(&leases, &self.id, 1, version_told, &state.version);
+    hm_lite_leases_set_candidates(&leases, 0, &self, 1);
+    hm_lite_leases_recorded(&leases, 1, &record, &state.version);
+    hm_lite_leases_adopt(&leases, 1, &state, &state.version);
     state.version = (struct hm_version){2, 2};
-    hm_lite_leases_pushed(&keeper, 2, &state);
+    hm_lite_leases_pushed(&leases, 2, &state);
     struct hm_message alive = {.kind = HM_MSG_keepalive,
                                .keepalive = {.call = 1,
                                              .name = record.name,
                                              .version = state.version,
                                              .lease_ms = LEASE_MS,
                                              .config = hm_buf_view(&config)}};
-    assert_int_equal(hm_lite_leases_input(&keeper, 3, &from, &alive, NULL), HM_REPLAYED);
-    (void)pushes_of(&keeper, &reported);
+    assert_int_equal(hm_lite_leases_input(&leases, 3, &from, &alive, NULL), HM_REPLAYED);
+    (void)pushes_of(&leases, &reported);
     alive.keepalive.challenge = reported.challenge;
-    assert_int_equal(hm_lite_leases_input(&keeper, 3, &from, &alive, NULL), HM_STALE);
-    (void)pushes_of(&keeper, &reported);
-    hm_lite_leases_tick(&keeper, LEASE_MS + 1);
+    assert_int_equal(hm_lite_leases_input(&leases, 3, &from, &alive, NULL), HM_STALE);
+    (void)pushes_of(&leases, &reported);
+    hm_lite_leases_tick(&leases, LEASE_MS + 1);
     struct hm_effect effect;
     struct hm_message message = {0};
     struct hm_arena arena = {0};
-    while (hm_outbox_pop(&keeper.outbox, &effect)) {
+    while (hm_outbox_pop(&leases.outbox, &effect)) {
         if (effect.kind == HM_EFFECT_APPLY) {
             assert_int_equal(
                 hm_message_decode_only(effect.message, HM_MSG_request_lapse, &arena, &message),
@@ -849,28 +849,28 @@ TEST(test_what_was_pushed_before_a_fall_ends)
     }
     assert_int_equal(message.kind, HM_MSG_request_lapse);
     hm_arena_fini(&arena);
-    hm_lite_leases_fini(&keeper);
+    hm_lite_leases_fini(&leases);
     hm_buf_fini(&config);
 }
 
 TEST(test_the_load_is_even_and_only_a_lost_share_moves)
 {
     enum { CANDIDATES = 10, IDS = 10000 };
-    struct hm_lite_leases keeper;
+    struct hm_lite_leases leases;
     struct hm_peer peers[CANDIDATES];
     struct hm_peer best[3];
     static struct hm_id first[IDS];
     static struct hm_id second[IDS];
     size_t share[CANDIDATES] = {0};
     struct hm_id self = net_peer(0).id;
-    hm_lite_leases_init(&keeper, &self, 1, version_told, &(struct hm_version){0});
+    hm_lite_leases_init(&leases, &self, 1, version_told, &(struct hm_version){0});
     for (size_t i = 0; i < CANDIDATES; i++) {
         peers[i] = net_peer(i);
     }
-    hm_lite_leases_set_candidates(&keeper, 0, peers, CANDIDATES);
+    hm_lite_leases_set_candidates(&leases, 0, peers, CANDIDATES);
     for (size_t i = 0; i < IDS; i++) {
         struct hm_id id = net_peer(1000 + i).id;
-        assert_int_equal(hm_lite_leases_rank(&keeper, &id, best, 3), 3);
+        assert_int_equal(hm_lite_leases_rank(&leases, &id, best, 3), 3);
         first[i] = best[0].id;
         second[i] = best[1].id;
         assert_false(hm_id_equal(&best[1].id, &best[2].id));
@@ -879,14 +879,14 @@ TEST(test_the_load_is_even_and_only_a_lost_share_moves)
     for (size_t i = 0; i < CANDIDATES; i++) {
         assert_in_range(share[i], IDS / CANDIDATES * 85 / 100, IDS / CANDIDATES * 115 / 100);
     }
-    hm_lite_leases_set_doubts(&keeper, &peers[4].id, 1); /* a suspected keeper ranks last */
+    hm_lite_leases_set_doubts(&leases, &peers[4].id, 1); /* a suspected lease holder ranks last */
     for (size_t i = 0; i < IDS; i++) {
         struct hm_id id = net_peer(1000 + i).id;
-        assert_int_equal(hm_lite_leases_rank(&keeper, &id, best, 1), 1);
+        assert_int_equal(hm_lite_leases_rank(&leases, &id, best, 1), 1);
         assert_true(hm_id_equal(&best[0].id, net_node(&first[i]) == 4 ? &second[i] : &first[i]));
     }
-    hm_lite_leases_set_candidates(&keeper, 0, &peers[4], 1);
-    assert_int_equal(hm_lite_leases_rank(&keeper, &peers[0].id, best, 2), 1);
+    hm_lite_leases_set_candidates(&leases, 0, &peers[4], 1);
+    assert_int_equal(hm_lite_leases_rank(&leases, &peers[0].id, best, 2), 1);
     assert_true(hm_id_equal(&best[0].id, &peers[4].id)); /* but is used if it is the only one */
-    hm_lite_leases_fini(&keeper);
+    hm_lite_leases_fini(&leases);
 }

@@ -35,7 +35,7 @@ TEST(test_servers_may_be_resolved_later)
     now = lite_lease_deadline(&lease);
     assert_false(lite_lease_tick(&lease, now, &payload, &news));
     assert_int_equal(news, LITE_SILENT);
-    lite_lease_set_joins(&lease, addrs, 2); /* the unresponsive keeper is tried last */
+    lite_lease_set_joins(&lease, addrs, 2); /* the unresponsive lease holder is tried last */
     now = lite_lease_deadline(&lease);
     assert_true(lite_lease_tick(&lease, now, &payload, &news));
     assert_true(hm_addr_equal(&lease.current, &addrs[1]));
@@ -57,7 +57,7 @@ static enum lite_news hear_kept(struct lite_lease *lease, hm_ms now, const char 
     return news;
 }
 
-/* A new keeper sends this refusal to a client that has moved. The lease continues at the old
+/* A new lease holder sends this refusal to a client that has moved. The lease continues at the old
  * address. */
 TEST(test_a_refused_withdrawal_is_no_success)
 {
@@ -134,12 +134,12 @@ TEST(test_members_that_never_answer_cost_no_lease)
 
 /* ---- two processes of one device ---- */
 
-#define DEVICE 9u /* node number of the first process; the keeper is 0 */
+#define DEVICE 9u /* node number of the first process; the lease holder is 0 */
 #define RUNS   3u
 
-/* A keeper without a log, and several processes with the same id and different addresses. */
+/* A lease holder without a log, and several processes with the same id and different addresses. */
 struct device {
-    struct hm_lite_leases keeper;
+    struct hm_lite_leases leases;
     struct hm_buf config;
     struct lite_lease runs[RUNS];
     bool dead[RUNS];
@@ -188,7 +188,7 @@ static void say(struct device *device, size_t run)
             hm_message_decode_first((struct hm_bytes){payload.data + 17, payload.size - 17}, &arena,
                                     &message),
             HM_OK);
-        (void)hm_lite_leases_input(&device->keeper, device->now, &from, &message, NULL);
+        (void)hm_lite_leases_input(&device->leases, device->now, &from, &message, NULL);
     }
     hm_buf_fini(&payload);
     hm_arena_fini(&arena);
@@ -201,8 +201,8 @@ static void run_device(struct device *device, hm_ms duration, size_t deaf)
         for (size_t run = 0; run < RUNS; run++) {
             say(device, run);
         }
-        hm_lite_leases_tick(&device->keeper, device->now);
-        for (struct hm_effect effect; hm_outbox_pop(&device->keeper.outbox, &effect);) {
+        hm_lite_leases_tick(&device->leases, device->now);
+        for (struct hm_effect effect; hm_outbox_pop(&device->leases.outbox, &effect);) {
             if (effect.peer.addr.port != net_peer(DEVICE + deaf).addr.port) {
                 hear(device, &effect);
             }
@@ -227,9 +227,9 @@ TEST(test_a_second_process_of_a_lite_client_is_refused)
         struct hm_peer self = net_peer(0);
         struct lite_lease *refused = &device.runs[1 - served];
         hm_message_encode(&device.config, &(struct hm_message){.kind = HM_MSG_host_config});
-        hm_lite_leases_init(&device.keeper, &self.id, 1, version_of, NULL);
-        hm_lite_leases_set_candidates(&device.keeper, 0, &self, 1);
-        hm_lite_leases_set_cluster(&device.keeper, 7);
+        hm_lite_leases_init(&device.leases, &self.id, 1, version_of, NULL);
+        hm_lite_leases_set_candidates(&device.leases, 0, &self, 1);
+        hm_lite_leases_set_cluster(&device.leases, 7);
         start_run(&device, 0, 10);
         run_device(&device, 10 * INTERVAL_MS + 500, RUNS);
         device.dead[1] = false;
@@ -251,7 +251,7 @@ TEST(test_a_second_process_of_a_lite_client_is_refused)
         assert_true(device.runs[2].kept);
         run_device(&device, 10 * INTERVAL_MS, RUNS);
         assert_true(device.runs[2].kept && device.news[2] != LITE_REFUSED);
-        hm_lite_leases_fini(&device.keeper);
+        hm_lite_leases_fini(&device.leases);
         hm_buf_fini(&device.config);
     }
 }
@@ -263,9 +263,9 @@ TEST(test_another_cluster_keeps_a_lite_client_after_its_lease)
     struct hm_peer self = net_peer(0);
     hm_message_encode(&device.config, &(struct hm_message){.kind = HM_MSG_host_config});
     for (uint64_t cluster = 1; cluster < 3; cluster++) {
-        hm_lite_leases_init(&device.keeper, &self.id, 1, version_of, NULL);
-        hm_lite_leases_set_candidates(&device.keeper, 0, &self, 1);
-        hm_lite_leases_set_cluster(&device.keeper, cluster);
+        hm_lite_leases_init(&device.leases, &self.id, 1, version_of, NULL);
+        hm_lite_leases_set_candidates(&device.leases, 0, &self, 1);
+        hm_lite_leases_set_cluster(&device.leases, cluster);
         if (cluster == 1) {
             start_run(&device, 0, 10);
         }
@@ -273,7 +273,7 @@ TEST(test_another_cluster_keeps_a_lite_client_after_its_lease)
         assert_int_equal(device.runs[0].kept, cluster == 1);
         run_device(&device, 10 * INTERVAL_MS, RUNS);
         assert_true(device.runs[0].kept);
-        hm_lite_leases_fini(&device.keeper);
+        hm_lite_leases_fini(&device.leases);
     }
     hm_buf_fini(&device.config);
 }
@@ -285,23 +285,23 @@ TEST(test_no_other_node_takes_a_lease)
     struct device device = {.now = 1000, .dead = {false, true, true}, .places = {0, 6}};
     struct hm_peer self = net_peer(0);
     hm_message_encode(&device.config, &(struct hm_message){.kind = HM_MSG_host_config});
-    hm_lite_leases_init(&device.keeper, &self.id, 1, version_of, NULL);
-    hm_lite_leases_set_candidates(&device.keeper, 0, &self, 1);
-    hm_lite_leases_set_cluster(&device.keeper, 7);
+    hm_lite_leases_init(&device.leases, &self.id, 1, version_of, NULL);
+    hm_lite_leases_set_candidates(&device.leases, 0, &self, 1);
+    hm_lite_leases_set_cluster(&device.leases, 7);
     start_run(&device, 0, 10);
     run_device(&device, 10, RUNS);
     device.dead[1] = false;
     start_run(&device, 1, 20);
     run_device(&device, 10, 0); /* the first process cannot answer the probe */
-    assert_int_equal(device.keeper.entries[0].lease->lite.addr.ip[3], 1);
+    assert_int_equal(device.leases.entries[0].lease->lite.addr.ip[3], 1);
     assert_int_equal(device.news[1], LITE_REFUSED);
     device.places[0] = 8;
     lite_lease_moved(&device.runs[0], device.now);
     run_device(&device, 10, RUNS);
-    assert_int_equal(device.keeper.entries[0].lease->lite.addr.ip[3], 9);
+    assert_int_equal(device.leases.entries[0].lease->lite.addr.ip[3], 9);
     device.places[0] = 9; /* moves again before the next keepalive */
     run_device(&device, INTERVAL_MS + 10, RUNS);
-    assert_int_equal(device.keeper.entries[0].lease->lite.addr.ip[3], 10);
+    assert_int_equal(device.leases.entries[0].lease->lite.addr.ip[3], 10);
     run_device(&device, 13 * INTERVAL_MS, RUNS);
     assert_true(device.runs[0].kept && !device.runs[1].kept);
     device.dead[0] = true;
@@ -311,23 +311,23 @@ TEST(test_no_other_node_takes_a_lease)
     struct hm_peer other = net_peer(1);
     struct hm_peer thief = {net_peer(20).id, {4, {127, 0, 0, 7}, 1}};
     const struct hm_lite cam = {
-        .id = thief.id, .name = hm_name_of("cam-2"), .addr = self.addr, .keeper = other.id};
+        .id = thief.id, .name = hm_name_of("cam-2"), .addr = self.addr, .lease_holder = other.id};
     struct hm_message message = HM_MSG(keepalive, .call = 1, .name = cam.name, .version = {5, 2},
                                        .lease_ms = 3000, .config = hm_buf_view(&device.config));
-    hm_lite_leases_set_candidates(&device.keeper, device.now, (struct hm_peer[]){self, other}, 2);
-    hm_lite_leases_recorded(&device.keeper, device.now, &cam, &(struct hm_version){1, 2});
-    assert_int_equal(hm_lite_leases_input(&device.keeper, device.now, &thief, &message, NULL),
+    hm_lite_leases_set_candidates(&device.leases, device.now, (struct hm_peer[]){self, other}, 2);
+    hm_lite_leases_recorded(&device.leases, device.now, &cam, &(struct hm_version){1, 2});
+    assert_int_equal(hm_lite_leases_input(&device.leases, device.now, &thief, &message, NULL),
                      HM_NOT_READY);
     /* A client that the removal brake has restored is not bound to any address. */
-    hm_lite_leases_braked(&device.keeper, &cam.id, true);
-    assert_int_equal(hm_lite_leases_input(&device.keeper, device.now, &thief, &message, NULL),
+    hm_lite_leases_braked(&device.leases, &cam.id, true);
+    assert_int_equal(hm_lite_leases_input(&device.leases, device.now, &thief, &message, NULL),
                      HM_REPLAYED);
-    hm_lite_leases_fini(&device.keeper);
+    hm_lite_leases_fini(&device.leases);
     hm_buf_fini(&device.config);
 }
 
-/* The keeper is notified of a new address immediately, not at the next interval. Keepalives that
- * were lost during the change do not count as failures. */
+/* The lease holder is notified of a new address immediately, not at the next interval. Keepalives
+ * that were lost during the change do not count as failures. */
 TEST(test_another_address_is_reported_at_once)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
@@ -355,7 +355,7 @@ TEST(test_another_address_is_reported_at_once)
     hm_buf_fini(&payload);
 }
 
-/* The limit is needed because a keepalive may arrive over a stream, and a keeper stores every
+/* The limit is needed because a keepalive may arrive over a stream, and a lease holder stores every
  * client's config. */
 TEST(test_a_config_that_fits_no_datagram_is_refused)
 {

@@ -479,7 +479,7 @@ static void confirm(struct hm_swim *swim, hm_ms now, const struct hm_peer *peer)
     }
 }
 
-/* A new observer that has never heard from the node knows no incarnation, but its suspicion
+/* A new observer that has had no contact with the node knows no incarnation, but its suspicion
  * still confirms ours. `late` is the delay in milliseconds after our suspicion; 0 means before
  * it. */
 static hm_ms suspicion_lasts(hm_ms late)
@@ -759,7 +759,7 @@ TEST(test_log_positions_propagate)
     hm_swim_fini(&swim);
 }
 
-/* Peers that have heard from each other use brief frames. A peer that does not reply to a brief
+/* Peers that have exchanged messages use brief frames. A peer that does not reply to a brief
  * frame is probed with a full frame, and replies in full. */
 TEST(test_brief_to_those_who_know_us)
 {
@@ -792,7 +792,7 @@ TEST(test_brief_to_those_who_know_us)
         assert_int_equal(next_sent(&swim, &arena, &ack).brief, !(ping.ping.wants & 2));
         assert_int_equal(ack.kind, HM_MSG_ack);
     }
-    /* An indirect probe may target a node that has never heard from this node. */
+    /* An indirect probe may target a node that has had no contact with this node. */
     struct hm_peer requester = net_peer(2);
     struct hm_message request = {.kind = HM_MSG_probe_request};
     request.probe_request = (struct hm_probe_request){1, peer.id, peer.addr};

@@ -65,7 +65,7 @@ TEST(test_lines)
     hm_log_event(&world.log, HM_LOG_ERROR, "it said \"no\"", "peer=%s n=%d", "10.0.0.1:9610", 4);
     expect(&world, "ts=2023-11-14T22:13:20.123Z level=error msg=\"it said \\\"no\\\"\" "
                    "peer=10.0.0.1:9610 n=4\n");
-    hm_log_event(&world.log, HM_LOG_DEBUG, "unheard", "%s", "");
+    hm_log_event(&world.log, HM_LOG_DEBUG, "suppressed", "%s", "");
     expect(&world, "");
     hm_log_line(&world.log, HM_LOG_WARN, hm_bytes_of_text("msg=\"a\nts=fake\x7f\""));
     expect(&world, "ts=2023-11-14T22:13:20.123Z level=warn msg=\"a\\x0ats=fake\\x7f\"\n");

@@ -277,7 +277,7 @@ TEST(test_out_of_descriptors)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &tight), 0);
     size_t turns = 0;
     send_text(&world.b, &world.a.addr, true, "no socket for this one");
-    send_text(&world.b, &world.a.addr, false, "still heard");
+    send_text(&world.b, &world.a.addr, false, "still works");
     UNTIL(&world, world.a.datagrams == 1 && world.b.downs == 1);
     assert_int_equal(world.b.why, HM_BUSY);
     /* A loop that spins on the listener makes thousands of turns. */

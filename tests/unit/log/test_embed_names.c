@@ -4,7 +4,7 @@
 
 #define HOSTS 3
 
-struct heard {
+struct result {
     int count;
     enum hm_status status;
     char owner[HIVEMIND_NAME_BYTES_MAX + 1]; /* empty: no owner */
@@ -15,12 +15,12 @@ struct heard {
 static void on_done(void *context, enum hm_status status, const struct hivemind_name *held,
                     const char *reason)
 {
-    struct heard *heard = context;
-    heard->count++;
-    heard->status = status;
-    heard->index = held ? held->index : 0;
-    snprintf(heard->owner, sizeof heard->owner, "%s", held ? held->owner : "");
-    snprintf(heard->reason, sizeof heard->reason, "%s", reason);
+    struct result *result = context;
+    result->count++;
+    result->status = status;
+    result->index = held ? held->index : 0;
+    snprintf(result->owner, sizeof result->owner, "%s", held ? held->owner : "");
+    snprintf(result->reason, sizeof result->reason, "%s", reason);
 }
 
 static struct hivemind_names *open_names(struct host *host,
@@ -46,42 +46,42 @@ static void start(struct world *world, struct hivemind_names *names[HOSTS])
     }
 }
 
-static struct heard wait(struct world *world, struct heard *heard)
+static struct result wait(struct world *world, struct result *result)
 {
-    WAIT(world, heard->count == 1);
-    struct heard found = *heard;
-    *heard = (struct heard){0};
+    WAIT(world, result->count == 1);
+    struct result found = *result;
+    *result = (struct result){0};
     return found;
 }
 
-static struct heard take(struct world *world, struct hivemind_names *names, const char *name,
-                         const char *owner)
+static struct result take(struct world *world, struct hivemind_names *names, const char *name,
+                          const char *owner)
 {
-    struct heard heard = {0};
-    assert_int_equal(hivemind_names_register(names, name, owner, on_done, &heard), HM_OK);
-    return wait(world, &heard);
+    struct result result = {0};
+    assert_int_equal(hivemind_names_register(names, name, owner, on_done, &result), HM_OK);
+    return wait(world, &result);
 }
 
-static struct heard release(struct world *world, struct hivemind_names *names, const char *name,
-                            const char *owner)
+static struct result release(struct world *world, struct hivemind_names *names, const char *name,
+                             const char *owner)
 {
-    struct heard heard = {0};
-    assert_int_equal(hivemind_names_release(names, name, owner, on_done, &heard), HM_OK);
-    return wait(world, &heard);
+    struct result result = {0};
+    assert_int_equal(hivemind_names_release(names, name, owner, on_done, &result), HM_OK);
+    return wait(world, &result);
 }
 
-static struct heard check(struct world *world, struct hivemind_names *names, const char *name)
+static struct result check(struct world *world, struct hivemind_names *names, const char *name)
 {
-    struct heard heard = {0};
-    assert_int_equal(hivemind_names_check(names, name, on_done, &heard), HM_OK);
-    return wait(world, &heard);
+    struct result result = {0};
+    assert_int_equal(hivemind_names_check(names, name, on_done, &result), HM_OK);
+    return wait(world, &result);
 }
 
-static void expect(struct heard heard, enum hm_status status, const char *owner, uint64_t index)
+static void expect(struct result result, enum hm_status status, const char *owner, uint64_t index)
 {
-    assert_int_equal(heard.status, status);
-    assert_string_equal(heard.owner, owner);
-    assert_int_equal(heard.index, index);
+    assert_int_equal(result.status, status);
+    assert_string_equal(result.owner, owner);
+    assert_int_equal(result.index, index);
 }
 
 static bool join_names(void *context, const struct hivemind_name *name)
@@ -133,21 +133,21 @@ TEST(test_at_once_one_gets_it)
     start(&world, names);
     world.lost_permille = 200;
     for (int round = 0; round < 20; round++) {
-        struct heard heard[HOSTS] = {0};
+        struct result result[HOSTS] = {0};
         char name[16];
         int winners = 0;
         snprintf(name, sizeof name, "n%d", round);
         for (int i = 0; i < HOSTS; i++) {
-            assert_int_equal(hivemind_names_register(names[i], name, owners[i], on_done, &heard[i]),
-                             HM_OK);
+            assert_int_equal(
+                hivemind_names_register(names[i], name, owners[i], on_done, &result[i]), HM_OK);
         }
-        WAIT(&world, heard[0].count + heard[1].count + heard[2].count == HOSTS);
+        WAIT(&world, result[0].count + result[1].count + result[2].count == HOSTS);
         for (int i = 0; i < HOSTS; i++) {
-            bool won = heard[i].status == HM_OK;
+            bool won = result[i].status == HM_OK;
             winners += won;
-            assert_true(won || heard[i].status == HM_NAME_TAKEN);
-            assert_string_equal(heard[i].owner, heard[0].owner);
-            assert_int_equal(strcmp(heard[i].owner, owners[i]) == 0, won);
+            assert_true(won || result[i].status == HM_NAME_TAKEN);
+            assert_string_equal(result[i].owner, result[0].owner);
+            assert_int_equal(strcmp(result[i].owner, owners[i]) == 0, won);
         }
         assert_int_equal(winners, 1);
     }
@@ -205,7 +205,7 @@ TEST(test_a_node_that_comes_later_has_the_names)
     expect(take(&world, joined, "b", "y"), HM_OK, "y", 2);
     expect(check(&world, joined, "b"), HM_OK, "y", 2);
     /* Pending calls are dropped when the server is freed. */
-    struct heard never = {0};
+    struct result never = {0};
     assert_int_equal(hivemind_names_register(joined, "c", "y", on_done, &never), HM_OK);
     assert_int_equal(hivemind_names_check(joined, "c", on_done, &never), HM_OK);
     world_end(&world);

@@ -293,7 +293,7 @@ void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot
     struct hm_lite lite = {.id = peer_id(LITE),
                            .name = hm_name_of("cam"),
                            .addr = addr_at(place),
-                           .keeper = peer_id(PEER),
+                           .lease_holder = peer_id(PEER),
                            .joined = position};
     struct hm_buf config = {0};
     struct hm_buf values[2] = {{0}};

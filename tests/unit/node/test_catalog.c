@@ -837,7 +837,7 @@ static void keep(struct fixture *fixture, uint8_t number, const char *name, uint
     body.lite_kept.lite = (struct hm_lite){.id = id_of(number),
                                            .name = hm_name_of(name),
                                            .addr = addr_of("10.0.1.1:4000"),
-                                           .keeper = id_of(1),
+                                           .lease_holder = id_of(1),
                                            .joined = 7};
     body.lite_kept.state = (struct hm_host_state){
         .host = id_of(number), .version = {1, seq}, .config = hm_buf_view(&bytes)};
@@ -850,7 +850,7 @@ TEST(lite_hosts_end_by_their_version, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;
-    struct hm_id id = id_of(50);
+    struct hm_id id = id_of(50), holder = id_of(1);
     struct hm_host_config ended = {0};
     struct hm_host_config *living = config_of(&config, "video", NULL);
     config.addresses[0].addr = addr_of("10.0.1.1");
@@ -860,7 +860,7 @@ TEST(lite_hosts_end_by_their_version, set_up, tear_down)
     keep(fixture, 50, "Cam", 2, living);
     expect_notes(fixture, "service:video host:Cam");
     expect_instances(fixture, "video", "Cam 10.0.1.1:8080 served healthy");
-    assert_true(hm_id_equal(&hm_catalog_host(fixture->catalog, &id)->keeper, &(struct hm_id){{1}}));
+    assert_true(hm_id_equal(&hm_catalog_host(fixture->catalog, &id)->lease_holder, &holder));
     /* The end of the lease is pushed, and repeated older versions do not undo it. */
     assert_int_equal(push(fixture, 50, 1, 3, &ended), HM_OK);
     expect_instances(fixture, "video", "");

@@ -250,7 +250,7 @@ static size_t holders_of(const struct cluster *cluster, size_t number)
  * node offline. */
 TEST(test_late_reports_of_an_absence)
 {
-    for (uint64_t heard = 0; heard < 2; heard++) {
+    for (uint64_t boot_number = 0; boot_number < 2; boot_number++) {
         struct cluster cluster = {0};
         start_seven(&cluster);
         uint64_t joined = joined_of(&cluster, 6);
@@ -258,7 +258,7 @@ TEST(test_late_reports_of_an_absence)
         hm_node_free(cluster.nodes[6]);
         boot(&cluster, 6);
         run_for(&cluster, 1000);
-        report_late(&cluster, joined, heard);
+        report_late(&cluster, joined, boot_number);
         run_for(&cluster, 2000);
         assert_int_equal(joined_of(&cluster, 6), joined);
         finish(&cluster);

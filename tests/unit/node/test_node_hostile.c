@@ -556,7 +556,7 @@ TEST(test_no_node_joins_with_the_id_of_a_lite_host)
     keep.request_keep.lite = (struct hm_lite){.id = forged.id,
                                               .name = hm_name_of("cam"),
                                               .addr = friend_of(8).addr,
-                                              .keeper = friend_of(1).id,
+                                              .lease_holder = friend_of(1).id,
                                               .lease_ms = 15000};
     assert_true(events_of(&victim, 1, 1, &keep) > 0);
     assert_int_equal(events_of(&victim, 7, 7, &HM_MSG(request_join, .member = forged)), 0);

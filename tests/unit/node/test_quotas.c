@@ -305,7 +305,7 @@ TEST(test_a_flood_of_services)
 
 /* ---- leases ---- */
 
-/* Sends a signed keepalive, and returns the challenge of the keeper's reply. */
+/* Sends a signed keepalive, and returns the challenge of the lease holder's reply. */
 static uint64_t send_keepalive(struct flood *flood, const struct hm_node_key *key,
                                uint64_t challenge)
 {
@@ -313,7 +313,7 @@ static uint64_t send_keepalive(struct flood *flood, const struct hm_node_key *ke
     HM_LOCAL(hm_buf, config);
     HM_LOCAL(hm_buf, payload);
     struct cluster *cluster = &flood->cluster;
-    struct hm_node *keeper = cluster->nodes[DNS];
+    struct hm_node *lease_holder = cluster->nodes[DNS];
     struct hm_id id = hm_lite_id_of(&key->id);
     struct hm_addr addr = addr_of(OUTSIDE);
     char name[32];
@@ -321,7 +321,7 @@ static uint64_t send_keepalive(struct flood *flood, const struct hm_node_key *ke
     addr.ip[2] = (uint8_t)(flood->number % 64); /* more than the request quota of one address */
     hm_message_encode(&config, &HM_MSG(host_config));
     struct hm_message keepalive =
-        HM_MSG(keepalive, .call = 1, .cluster = keeper->cluster, .challenge = challenge,
+        HM_MSG(keepalive, .call = 1, .cluster = lease_holder->cluster, .challenge = challenge,
                .name = hm_name_of(name), .version = {1, 2}, .lease_ms = 60000,
                .config = hm_buf_view(&config));
     struct hm_endorsement endorsement = hm_endorsement_of_keepalive(&keepalive);
@@ -331,7 +331,7 @@ static uint64_t send_keepalive(struct flood *flood, const struct hm_node_key *ke
     hm_message_encode(&payload, &keepalive);
     hm_message_encode(&payload, &HM_MSG(signed_endorsement, endorsement));
     size_t first = cluster->packet_count;
-    hm_node_receive_unbound(keeper, cluster->now, &addr, 0, hm_buf_view(&payload));
+    hm_node_receive_unbound(lease_holder, cluster->now, &addr, 0, hm_buf_view(&payload));
     drain(cluster, DNS);
     for (size_t i = first; i < cluster->packet_count; i++) {
         struct hm_reader in = hm_reader_of(cluster->packets[i].bytes);
@@ -361,7 +361,7 @@ TEST(test_a_flood_of_lite_clients)
         send_many(&flood, send_new_lite_client, 100);
         run_for(&flood.cluster, 100);
     }
-    assert_int_equal(hm_node_keeper(flood.cluster.nodes[DNS])->count, 4096);
+    assert_int_equal(hm_node_leases(flood.cluster.nodes[DNS])->count, 4096);
     assert_heap_growth(&flood, 8 * MIB);
     set_control_down(&flood.cluster, false);
     run_for(&flood.cluster, 5000);

@@ -91,7 +91,8 @@ TEST(test_a_lite_client_ends_when_its_replacement_is_allowed)
     finish(&cluster);
 }
 
-/* The log rejects every new keeper of a lite client whose key was also authorized as a node key. */
+/* The log rejects every new lease holder of a lite client whose key was also authorized as a node
+ * key. */
 TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
 {
     struct cluster cluster;
@@ -133,7 +134,7 @@ TEST(test_the_removal_brake_brings_no_revoked_lite_client_back)
     finish(&cluster);
 }
 
-/* Anyone with the cluster key can make a keeper send this request. */
+/* Anyone with the cluster key can make a lease holder send this request. */
 TEST(test_the_end_of_a_lite_client_without_authorization_is_not_logged)
 {
     struct cluster cluster;
@@ -187,10 +188,10 @@ TEST(test_only_the_adopter_judges_a_lite_client_at_another_address)
                                    {id_of(&cluster, 1), addr_of(1)}};
     size_t passed_on = 0;
     for (size_t i = 0; i < 2; i++) {
-        struct hm_lite_leases *keeper = &cluster.nodes[i]->lite_leases;
-        hm_lite_leases_set_candidates(keeper, cluster.now, candidates, 2);
+        struct hm_lite_leases *leases = &cluster.nodes[i]->lite_leases;
+        hm_lite_leases_set_candidates(leases, cluster.now, candidates, 2);
         passed_on +=
-            hm_lite_leases_input(keeper, cluster.now, &(struct hm_peer){device(1), addr_of(HOST)},
+            hm_lite_leases_input(leases, cluster.now, &(struct hm_peer){device(1), addr_of(HOST)},
                                  &alive, NULL) == HM_NOT_READY;
     }
     assert_int_equal(passed_on, 1);

@@ -116,7 +116,7 @@ static void keep_lite(struct hm_state *state, uint8_t number, uint64_t seq, uint
             .lite = {.id = id_of(number),
                      .name = hm_name_of("cam"),
                      .addr = {.family = 4, .ip = {10, 0, 0, ip}, .port = 9},
-                     .keeper = id_of(1),
+                     .lease_holder = id_of(1),
                      .lease_ms = 10000},
             .state = {.host = id_of(number), .version = {1, seq}, .config = hm_buf_view(&config)}}};
     assert_int_equal(apply(state, 1, 0, &keep).status, HM_OK);

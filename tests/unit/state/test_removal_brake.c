@@ -343,7 +343,7 @@ static struct hm_lite lite_of(uint8_t number)
 {
     struct hm_lite lite = {.id = id_of(number),
                            .addr = {.family = 4, .ip = {10, 0, 1, number}, .port = 4000},
-                           .keeper = id_of(1),
+                           .lease_holder = id_of(1),
                            .lease_ms = 15000};
     char name[16];
     snprintf(name, sizeof name, "cam%u", number);
@@ -415,7 +415,7 @@ TEST(test_lite_hosts_that_lapse_together_stay)
     }
     world.now_ms += 100;
     lapse(&world, 54, 3, true);
-    lapse(&world, 54, 3, true); /* the keeper that adopts the lease also reports a timeout */
+    lapse(&world, 54, 3, true); /* the lease holder that adopts the lease also reports a timeout */
     assert_true(is_served(&world, 54) && is_braked(&world, 54) && !is_braked(&world, 55));
     keep(&world, 51, 2); /* returns with an unchanged config */
     assert_true(is_served(&world, 51) && !is_braked(&world, 51));

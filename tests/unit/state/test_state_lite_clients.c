@@ -1,4 +1,4 @@
-/* Tests the state machine's rules for lite clients: names, keepers, versions and expiry. */
+/* Tests the state machine's rules for lite clients: names, lease holders, versions and expiry. */
 #include "core/base/memory.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"
@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static struct hm_outcome keep_config(struct hm_state *state, uint8_t keeper, uint8_t number,
+static struct hm_outcome keep_config(struct hm_state *state, uint8_t holder, uint8_t number,
                                      const char *name, uint64_t seq, const char *vhost,
                                      const char *config)
 {
@@ -19,9 +19,9 @@ static struct hm_outcome keep_config(struct hm_state *state, uint8_t keeper, uin
     struct hm_lite lite = {.id = id_of(number),
                            .name = hm_name_of(name),
                            .addr = {.family = 4, .ip = {10, 0, 1, number}, .port = 4000},
-                           .keeper = id_of(keeper),
+                           .lease_holder = id_of(holder),
                            .lease_ms = 15000};
-    return apply(state, keeper, 0,
+    return apply(state, holder, 0,
                  &(struct hm_message){.kind = HM_MSG_request_keep,
                                       .request_keep = {.lite = lite,
                                                        .state = {.host = lite.id,
@@ -31,16 +31,16 @@ static struct hm_outcome keep_config(struct hm_state *state, uint8_t keeper, uin
                                                        .claims_count = vhost[0] ? 1 : 0}});
 }
 
-static struct hm_outcome keep(struct hm_state *state, uint8_t keeper, uint8_t number,
+static struct hm_outcome keep(struct hm_state *state, uint8_t holder, uint8_t number,
                               const char *name, uint64_t seq, const char *vhost)
 {
-    return keep_config(state, keeper, number, name, seq, vhost, "config");
+    return keep_config(state, holder, number, name, seq, vhost, "config");
 }
 
-static struct hm_outcome lapse(struct hm_state *state, uint8_t keeper, uint8_t number,
+static struct hm_outcome lapse(struct hm_state *state, uint8_t holder, uint8_t number,
                                const char *name, uint64_t seq, bool expired)
 {
-    return apply(state, keeper, 0,
+    return apply(state, holder, 0,
                  &(struct hm_message){.kind = HM_MSG_request_lapse,
                                       .request_lapse = {.id = id_of(number),
                                                         .name = hm_name_of(name),
@@ -59,7 +59,7 @@ TEST(test_lite_hosts_have_names_and_lease_holders)
     assert_true(hm_view_lite(hm_state_view(state), &name, &lite)); /* case-insensitive */
     assert_string_equal(owner_of(state, "cam.test"), "web");
     assert_int_equal(keep(state, 2, 50, "cam", 2, "cam.test").events, 0); /* a retry */
-    assert_int_equal(keep(state, 1, 50, "cam", 2, "cam.test").events, 1); /* another keeper */
+    assert_int_equal(keep(state, 1, 50, "cam", 2, "cam.test").events, 1); /* another lease holder */
     assert_int_equal(keep(state, 1, 50, "cam", 4, "").events, 2);         /* a change */
     assert_string_equal(owner_of(state, "cam.test"), "nobody");
     assert_int_equal(keep(state, 1, 50, "cam", 2, "").status, HM_STALE);
@@ -79,7 +79,7 @@ TEST(test_lite_hosts_have_names_and_lease_holders)
     free_state(state);
 }
 
-/* The lite client has moved to a keeper that did not know it. All other nodes already serve a
+/* The lite client has moved to a lease holder that did not know it. All other nodes already serve a
  * config with this version. */
 TEST(test_a_version_of_a_lite_host_has_one_config)
 {
@@ -120,7 +120,7 @@ TEST(test_lite_hosts_end_once_and_by_the_right_word)
     dns.request_join.member.feeds = 3;
     assert_int_equal(apply(state, 2, 0, &dns).status, HM_OK);
     keep(state, 2, 50, "cam", 4, "cam.test");
-    assert_int_equal(lapse(state, 1, 50, "cam", 5, true).status, HM_DENIED); /* not its keeper */
+    assert_int_equal(lapse(state, 1, 50, "cam", 5, true).status, HM_DENIED); /* not the holder */
     assert_int_equal(lapse(state, 2, 50, "cam", 3, true).status, HM_STALE);  /* it came back */
     assert_int_equal(lapse(state, 2, 51, "cam", 5, true).events, 0);         /* another id */
     struct hm_outcome gone = lapse(state, 2, 50, "cam", 5, true);
@@ -139,7 +139,7 @@ TEST(test_lite_hosts_end_once_and_by_the_right_word)
     struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}};
     assert_int_equal(lapse(state, 1, 50, "cam", 3, true).status, HM_DENIED);
     assert_int_equal(apply(state, 2, 0, &leave).status, HM_OK);
-    assert_int_equal(lapse(state, 1, 50, "cam", 3, true).events, 2); /* its keeper is gone */
+    assert_int_equal(lapse(state, 1, 50, "cam", 3, true).events, 2); /* its lease holder is gone */
     assert_int_equal(keep(state, 1, 50, "cam", 2, "").status, HM_OK);
     hm_state_machine.snapshot(state, &snapshot);
     struct hm_state *other = new_state();
