@@ -263,8 +263,8 @@ size_t hm_setup_read_nginx_zones(char names[][HM_DOMAIN_MAX + 1], const char **z
     while (count == 0 && hm_text_line(&rest, &line)) {
         bool has_zones = hm_text_is(hm_text_word(&line), "server_name");
         while (has_zones && count < HM_SETUP_ZONES_MAX && (word = hm_text_word(&line)).size > 1) {
-            /* "~(^|\.)\Kcorp\.internal$"; a file of release 0.5 has ".corp.internal" */
-            const uint8_t *at = *word.data == '.' ? word.data : memchr(word.data, 'K', word.size);
+            /* write_zone() writes "~(^|\.)\Kcorp\.internal$". */
+            const uint8_t *at = memchr(word.data, 'K', word.size);
             size_t size = 0;
             while (at && ++at < word.data + word.size) {
                 names[count][size] = (char)*at;
