@@ -2,7 +2,6 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/io/unix_group.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -10,12 +9,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-static bool is_our_group(gid_t gid)
-{
-    gid_t ours;
-    return hm_group_find(&ours) && ours == gid;
-}
 
 /* Appends the command that makes the file readable for this user only. Docker and podman mount the
  * secrets of a container where nothing can be changed. */
@@ -32,28 +25,20 @@ static void add_chmod_command(const char *path, const struct stat *about, struct
     hm_buf_printf(out, "chmod 0600 %s", path);
 }
 
-/* Checks who can read the file. The group hivemind may use the control sockets; in earlier releases
- * its members also had to read the key. That is still accepted, with a warning in `error`. */
+/* Checks that the file is a regular file with mode 0600 or stricter. */
 static enum hm_status check_mode(const char *path, const struct stat *about, struct hm_buf *error)
 {
     unsigned mode = about->st_mode & 07777;
-    unsigned allowed = is_our_group(about->st_gid) ? 0640 : 0600;
     if (!S_ISREG(about->st_mode)) {
         hm_buf_printf(
             error, "the key file %s is not a regular file; use a file created by `hivemind keygen`",
             path);
         return HM_DENIED;
     }
-    if (mode & 0777 & ~allowed) {
+    if (mode & 0777 & ~0600u) {
         hm_buf_printf(error, "other users can read the key file %s (mode %04o): ", path, mode);
         add_chmod_command(path, about, error);
         return HM_DENIED;
-    }
-    if (mode & 0040) {
-        hm_buf_printf(
-            error, "the group " HM_GROUP
-                   ", which is meant for control socket access, can also read the cluster key: ");
-        add_chmod_command(path, about, error);
     }
     return HM_OK;
 }

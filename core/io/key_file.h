@@ -5,10 +5,9 @@
 #include "core/base/status.h"
 #include "core/wire/root_key.h"
 
-/* Reads a key file, whose mode must be 0600 or stricter. Mode 0640 with group hivemind, or a
- * file with two keys, is accepted with a warning in `error`. On failure `error` has a message:
- * HM_NOT_FOUND, HM_DENIED (others can read the file, or this user cannot), HM_BAD_BYTES or
- * HM_IO. */
+/* Reads a key file, whose mode must be 0600 or stricter. A file with two keys is accepted with a
+ * warning in `error`. On failure `error` has a message: HM_NOT_FOUND, HM_DENIED (others can read
+ * the file, or this user cannot), HM_BAD_BYTES or HM_IO. */
 HM_MUST_USE enum hm_status hm_key_file_read(const char *path, struct hm_key *out,
                                             struct hm_buf *error);
 /* Generates a key and writes it to a new file, mode 0600. HM_EXISTS: the file exists, and is not

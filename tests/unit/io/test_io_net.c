@@ -46,15 +46,15 @@ TEST(test_keyfile)
     assert_int_equal(chmod(path, 0400), 0);
     assert_int_equal(hm_key_file_read(path, &got, &error), HM_OK);
     assert_int_equal(error.size, 0);
+    /* No group may read the key, not even the group of the control socket. */
     gid_t group;
-    if (hm_group_find(&group) && chown(path, (uid_t)-1, group) == 0) {
-        /* A key that the control socket's group can read is accepted, as in earlier releases,
-         * with a warning. */
-        assert_int_equal(chmod(path, 0640), 0);
-        assert_int_equal(hm_key_file_read(path, &got, &error), HM_OK);
-        hm_put_u8(&error, 0);
-        assert_non_null(strstr((char *)error.data, wanted));
+    if (hm_group_find(&group)) {
+        (void)!chown(path, (uid_t)-1, group);
     }
+    assert_int_equal(chmod(path, 0640), 0);
+    assert_int_equal(hm_key_file_read(path, &got, &error), HM_DENIED);
+    hm_put_u8(&error, 0);
+    assert_non_null(strstr((char *)error.data, wanted));
     assert_int_equal(chmod(path, 0600), 0);
     assert_int_equal(truncate(path, 60), 0);
     assert_int_equal(hm_key_file_read(path, &got, &error), HM_BAD_BYTES);
