@@ -101,7 +101,7 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         {ngx_string("hivemind_acme_response"), .get_handler = get_proof, .data = 1},
         {ngx_string("hivemind_https"), .get_handler = get_https},
         {ngx_string("hivemind_upgrade"), .get_handler = get_upgrade},
-        /* Changeable, because earlier releases of `init` defined this variable with `map`. */
+        /* Changeable, so that the operator can override this variable with `map`. */
         {ngx_string("hivemind_scheme"), .get_handler = get_scheme,
          .flags = NGX_HTTP_VAR_CHANGEABLE},
     };

@@ -118,8 +118,7 @@ static void read_vhosts(const struct hm_conf_node *node, struct hm_domain *out, 
     }
 }
 
-/* Converts a configured weight to the one in messages, where the default is 100, as in release
- * 0.1. */
+/* Converts a configured weight to the one in messages, where the default is 100. */
 static uint16_t weight_of(int64_t weight)
 {
     int64_t most = UINT16_MAX / HM_HOST_WEIGHT_DEFAULT;

@@ -189,8 +189,8 @@ static bool is_wildcard(struct hm_bytes site)
 }
 
 /* Returns true if the CA for `zone` is responsible for the site. An empty zone matches public
- * names; *.ZONE matches that wildcard and ZONE. Invalid names such as ../../x, which release 0.5
- * allowed, never match, because uacme uses the name as a directory. */
+ * names; *.ZONE matches that wildcard and ZONE. Invalid names such as ../../x never match,
+ * because uacme uses the name as a directory. */
 static bool is_for(struct hm_bytes zone, struct hm_bytes site)
 {
     return hm_name_is_vhost(site) &&

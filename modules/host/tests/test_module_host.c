@@ -510,7 +510,7 @@ TEST(what_is_announced_for_a_time_stays_over_a_restart)
     fixture_fini(&before);
 }
 
-/* The default weight is 1, as for an nginx server. On the wire it is 100, as in release 0.1. */
+/* The default weight is 1, as for an nginx server. On the wire it is 100. */
 TEST(weights_begin_at_one)
 {
     struct hm_module_ctx ctx;
@@ -521,7 +521,7 @@ TEST(weights_begin_at_one)
     fixture_fini(&ctx);
 }
 
-/* Release 0.5 served such a port, so it must not count as closed after an upgrade. */
+/* An application may listen on only one of the host's address families. */
 TEST(a_port_that_is_open_in_one_of_two_families_is_open)
 {
     struct hm_module_ctx ctx, after;

@@ -294,8 +294,8 @@ TEST(plain_text_is_told_from_other)
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_false(hm_utf8_is_plain(hm_bytes_of_text(bad[i])));
     }
-    /* Release 0.5 accepts bidirectional controls in names, and a terminal would show the
-     * remaining text reversed. */
+    /* Names may contain bidirectional controls, after which a terminal would show the remaining
+     * text reversed. */
     char text[] = "a\u202eb\u2066\u0e01";
     assert_true(hm_utf8_is_plain(hm_bytes_of_text(text)));
     hm_utf8_make_plain(text, strlen(text));

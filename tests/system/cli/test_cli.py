@@ -419,7 +419,7 @@ def test_check_config():
             shutil.chown(key, "daemon")
             file.write_text(f"key_file: {key}\nuser: daemon\nroles: [control, dc]\ndc: {{key_file: {secret}}}\n")
             expect(2, "check-config", file, said=f"cannot read {secret}: chown daemon {secret}")
-            secret.chmod(0o640)  # for a group, as earlier releases made keys
+            secret.chmod(0o640)  # the node's user may be in the file's group
             expect(0, "check-config", file)
 
 

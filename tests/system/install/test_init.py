@@ -456,7 +456,7 @@ def test_address_of_another_server():
 
 
 def test_tls_of_ones_own():
-    """As it was set up with release 0.5: by a server of its own, or in the file of `init`."""
+    """The operator has configured TLS manually: in a separate server block, or in the file that `init` wrote."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         sites = "/etc/nginx/conf.d/hivemind.conf"

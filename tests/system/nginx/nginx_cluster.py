@@ -178,8 +178,8 @@ def sockets_of(pid):
 
 
 def test_own_user(nginx, cluster, ports):
-    """The node has a user of its own, whichever nginx has, and gets the files that release 0.4.0 left to
-    nginx's user. That user may have moved a file of root there, which stays root's."""
+    """The node runs as a dedicated user, and takes over the data files that belong to nginx's worker user.
+    The worker user may have moved a file of root there, which stays root's."""
     rights.needs("mounts")  # for a user of its own
     own = pwd.getpwnam(NODE_USER).pw_uid
     state = pathlib.Path(nginx.values["state"])

@@ -423,7 +423,7 @@ TEST(test_nameservers_have_the_addresses_that_they_listen_at)
     ldns_pkt_free(answer);
     expect(&running, "d2.ns.host.corp.internal", LDNS_RR_TYPE_A, 0,
            "d2.ns.host.corp.internal. 3600 IN A 10.0.0.53");
-    /* A node of the previous release reports no listen addresses. */
+    /* A server that reports no listen addresses is listed under its host name. */
     put_namer(&running, "corp.internal d2");
     expect(&running, "corp.internal", LDNS_RR_TYPE_NS, 0,
            "corp.internal. 3600 IN NS d2.host.corp.internal.");

@@ -21,7 +21,7 @@
 
 /* ---- bytes ---- */
 
-/* The encoding must match release 0.2.0. */
+/* The encoding is stored in the log, so it must not change. */
 TEST(test_settings_keep_their_bytes)
 {
     static const char settings[] = "\xcc\x01\x38"

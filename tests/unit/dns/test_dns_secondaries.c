@@ -42,7 +42,7 @@ static struct hm_dns_name name_of(const char *text)
     return name;
 }
 
-/* Any of several keys is accepted. A node of release 0.4 uses only the first key. */
+/* Any of several keys is accepted. The keys after the first are stored in a separate option. */
 TEST(test_several_keys)
 {
     static const char text[] = "transfer: {tsig: [ns2, k8s, third]}";

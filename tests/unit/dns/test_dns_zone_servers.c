@@ -376,9 +376,8 @@ TEST(test_zones_come_in_pages)
     stop(&running);
 }
 
-/* The encoding matches release 0.1 byte for byte, and arbitrary input is either parsed or
- * rejected. */
-TEST(test_messages_are_those_of_release_1)
+/* The encoding never changes, and arbitrary input is either parsed or rejected. */
+TEST(test_message_encoding_is_stable)
 {
     static const uint8_t golden[] = "\x01\x06"
                                     "a.test"
