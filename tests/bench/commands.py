@@ -8,7 +8,7 @@ ANSWER, ANNOUNCE, WITHDRAW, CHANGE_REPORT, ROLE_ASK = 80, 90, 91, 93, 219
 
 
 class Refused(Exception):
-    """The node answered, but not with what was asked for."""
+    """The node returned an error or an unexpected response, or closed the connection."""
 
 
 def varint(value):
@@ -74,7 +74,7 @@ class Control:
         self.send(WITHDRAW, name(service) + varint(0) + varint(timeout_ms))
 
     def ask_role(self, role, node_id, number, body, timeout_ms=9000):
-        """`node_id`: in hexadecimal digits."""
+        """Sends a request to a role. `node_id` is a hexadecimal string."""
         self.send(ROLE_ASK, name(role) + bytes.fromhex(node_id) + varint(timeout_ms) + varint(number) + sized(body) +
                   b"\0")  # source: a client
 
@@ -88,18 +88,19 @@ class Control:
         return data
 
     def reported(self):
-        """Waits for the change report: committed, and served by all. Returns its event's index."""
+        """Waits until the change is committed and served by all nodes. Returns the log index of the event."""
         return self.answered(CHANGE_REPORT).varint()
 
     def answered(self, wanted):
-        """Waits for the answer, which is of this kind; what follows its reason."""
+        """Waits for a response of the kind `wanted`. Returns a reader that is positioned after the reason field."""
         size, = struct.unpack("<I", self.exactly(4))
         reader = Reader(self.exactly(size))
         kind = reader.varint()
         reader.varint()
         call, status, reason = reader.varint(), reader.varint(), reader.text()
         if kind not in (ANSWER, wanted) or call != self.call:
-            raise Refused(f"message {kind} of call {call} where {self.call} was asked")
+            raise Refused(f"unexpected response: message kind {kind} for call {call}, "
+                          f"expected kind {wanted} for call {self.call}")
         if kind != wanted or status:
             raise Refused(f"status {status}: {reason}")
         return reader

@@ -67,7 +67,7 @@ int main(int argc, char **argv)
     if (is_signed) {
         services_sign(map, names);
     }
-    printf("%zu names put in %.0f ms\n", names, (seconds() - started) * 1e3);
+    printf("%zu names inserted in %.0f ms\n", names, (seconds() - started) * 1e3);
     struct question *questions = services_questions(SERVICES_ZONE, names, QUERIED);
     for (size_t i = 0; i < QUERIED; i++) {
         if (argc > 3) {
@@ -100,7 +100,7 @@ int main(int argc, char **argv)
                 urcu_qsbr_quiescent_state();
             }
         }
-        printf("%.0f ns an answer\n", (seconds() - started) * 1e9 / answers);
+        printf("%.0f ns per answer\n", (seconds() - started) * 1e9 / answers);
     }
     hm_dns_filters_free((struct hm_dns_filters *)answerer.filters);
     hm_free(questions);

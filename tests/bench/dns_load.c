@@ -141,7 +141,7 @@ static void load_tcp(struct load *load, uint16_t port)
             }
             /* Short responses arrive in one read. */
             if (size < 2 || size != 2 + hm_dns_get16(answer)) {
-                (void)fprintf(stderr, "dns_load: the server ended a connection\n");
+                (void)fprintf(stderr, "dns_load: the server closed a connection\n");
                 exit(1);
             }
             count(load, answer + 2);

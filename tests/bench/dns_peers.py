@@ -1,5 +1,5 @@
 """Starts DNS servers from Debian's packages with the zone of dns_services.h. They are configured for speed: one
-thread or process that answers, no query log, no statistics, and minimal answers."""
+worker thread or process, no query log, no statistics, and minimal responses."""
 
 import shutil
 
@@ -7,7 +7,7 @@ ZONE = "corp.internal"
 
 
 def write_zone(path, names):
-    """`names` names with two addresses each, as dns_services.c has them."""
+    """Writes a zone file with `names` names and two addresses per name, like the zone in dns_services.c."""
     lines = [f"$ORIGIN {ZONE}.", "$TTL 5", "@ SOA ns admin 1 3600 600 86400 5", "@ NS ns", "ns A 127.0.0.1"]
     lines += [f"service-{i} A 10.{i >> 8 & 255}.{i & 255}.{last}" for i in range(names) for last in (1, 2)]
     path.write_text("\n".join(lines) + "\n")
@@ -70,7 +70,7 @@ zone:
 
 
 def bind(directory, port):
-    shutil.copy(directory.parent / "zone", directory)  # it writes there what UPDATEs have changed
+    shutil.copy(directory.parent / "zone", directory)  # BIND writes dynamic updates next to the zone file
     (directory / "conf").write_text(f"""
 options {{
     directory "{directory}";
@@ -91,6 +91,6 @@ zone "{ZONE}" {{ type primary; file "zone"; allow-update {{ 127.0.0.1; }}; }};
     return ["named", "-f", "-n", "1", "-c", directory / "conf"]
 
 
-# By the program, which is also the name in the table.
+# The key is the program's name, which also labels its column in the results.
 PEERS = {"gdnsd": gdnsd, "nsd": nsd, "knotd": knot, "named": bind}
 TAKE_UPDATES = ("knotd", "named")

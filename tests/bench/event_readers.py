@@ -9,17 +9,17 @@ from demo import Failed
 
 
 class MissingOutput(Failed):
-    """Not everybody said in time what was waited for."""
+    """A process did not print the expected output before the deadline."""
 
 
 class Voices:
     def __init__(self):
         self.processes = {}
-        self.lines = {}  # what each has said since `forget`
+        self.lines = {}  # the output of each process since `forget`
         self.selector = selectors.DefaultSelector()
 
     def start(self, number, command, environment=None):
-        # Our own descriptors end at an exec: no need to close each of many in every child.
+        # Python's descriptors are close-on-exec, so the child does not need to close them one by one.
         process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                                    stdin=subprocess.DEVNULL, env=environment, close_fds=False)
         os.set_blocking(process.stdout.fileno(), False)
@@ -28,7 +28,7 @@ class Voices:
         self.selector.register(process.stdout, selectors.EVENT_READ, number)
 
     def listen(self, seconds):
-        """Takes what is there, waiting so long at most for anything. Returns who has spoken."""
+        """Reads the available output, waiting up to `seconds`. Returns the numbers of the processes that had output."""
         spoke = set()
         for key, _ in self.selector.select(max(0, seconds)):
             said = key.fileobj.read()
@@ -40,15 +40,15 @@ class Voices:
         return spoke
 
     def wait(self, numbers, is_complete, what, seconds=60):
-        """Until `is_complete` is true of what each of these has said since `forget`."""
+        """Waits until `is_complete` is true for the output of each process in `numbers` since `forget`."""
         missing = {number for number in numbers if not is_complete(self.lines[number])}
         end = time.monotonic() + seconds
         while missing:
             left = end - time.monotonic()
             if left <= 0:
                 some = sorted(missing)[:5]
-                raise MissingOutput(f"{len(missing)} of {len(self.processes)} did not say in {seconds} s: "
-                             f"{what} (numbers {some}; {some[0]}: {self.lines[some[0]][-800:]})")
+                raise MissingOutput(f"timed out after {seconds} s: {len(missing)} of {len(self.processes)} nodes did not report "
+                                    f"{what} (nodes {some}; last output of node {some[0]}: {self.lines[some[0]][-800:]})")
             missing -= {n for n in self.listen(left) & missing if is_complete(self.lines[n])}
 
     def listen_for(self, seconds):
@@ -66,7 +66,7 @@ class Voices:
         self.processes[number].send_signal(signal)
 
     def end(self, number):
-        """Killed, if it still runs, and reaped."""
+        """Kills the process if it is still running, and reaps it."""
         process = self.processes.pop(number)
         process.kill()
         process.wait()

@@ -5,15 +5,15 @@ import json
 
 
 class Figures:
-    """Of a row less is better, unless it says otherwise."""
+    """A table of results. Lower values are better, unless a row is added with `more`."""
 
     def __init__(self):
         self.rows = []
-        self.factors = []  # by row: how many times the peer's value the goal is, or None
+        self.factors = []  # for each row: the goal as a multiple of the peer's value, or None
 
     def add(self, name, value, unit, goal=None, peer=None, peer_value=None, times=None, more=False):
-        """`times`: the goal is so many times the peer's value. `more`: more is better. Without a
-        value it is not measured here: a row for the peer alone."""
+        """Adds a row. `times` sets the goal as a multiple of the peer's value. `more` means that higher values are
+        better. `value` is None if there is no result for Hivemind."""
         def rounded(number):
             return None if number is None else round(number, 3)
         ratio = value / peer_value if peer_value and value is not None else None
@@ -29,13 +29,13 @@ class Figures:
             "met": met})
 
     def add_percentiles(self, name, values, unit, goal=None):
-        """p50 and p99; the goal is the p99's."""
+        """Adds rows for p50, p99 and the maximum. The goal applies to p99."""
         self.add(f"{name}, p50", percentile(values, 50), unit)
         self.add(f"{name}, p99", percentile(values, 99), unit, goal)
         self.add(f"{name}, max", max(values), unit)
 
     def table(self):
-        head = ["what", "value", "unit", "goal", "met", "peer", "peer's", "ratio"]
+        head = ["metric", "value", "unit", "goal", "met", "peer", "peer value", "ratio"]
         cells = [[row["name"], text(row["value"]), row["unit"],
                   text(row["goal"]) + (f" ({factor:g}x)" if factor else ""),
                   {None: "", True: "yes", False: "NO"}[row["met"]], row["peer"] or "",
@@ -61,6 +61,6 @@ def text(number):
 
 
 def percentile(values, percent):
-    """The smallest value that at least so many percent do not exceed (nearest rank)."""
+    """Returns the percentile by the nearest-rank method."""
     ordered = sorted(values)
     return ordered[max(0, -(-len(ordered) * percent // 100) - 1)]

@@ -35,16 +35,17 @@ def main():
                 one.authority = authority
                 one.start()
             command = [HIVEMIND, "https", "on", "--yes", "--directory", authority.url, "--socket"]
-            until("all have the key", lambda: all(
+            until("HTTPS is enabled on all nginx instances", lambda: all(
                 subprocess.run([*command, one.dir / "node.sock"], capture_output=True, check=False).returncode == 0 for one in all_nginx))
             times = []
             for i in range(SITES):
                 start = time.monotonic()
                 cluster.publish(f"web {backend} site{i}.example")
                 for one in all_nginx:
-                    until("it has HTTPS", lambda one=one, i=i: visit(one, f"site{i}.example") == str(backend))
+                    until("the site is served over HTTPS", lambda one=one, i=i: visit(one, f"site{i}.example") == str(backend))
                 times.append(time.monotonic() - start)
-            print(f"announced to a page over HTTPS on {NGINX} nginx: median {statistics.median(times):.1f} s, most {max(times):.1f} s")
+            print(f"registration to HTTPS response from {NGINX} nginx instances: "
+                  f"median {statistics.median(times):.1f} s, max {max(times):.1f} s")
         except AssertionError:
             print(all_nginx[0].log()[-3000:], file=sys.stderr)
             raise

@@ -16,7 +16,7 @@ LOSS = """table ip bench {{ chain input {{ type filter hook input priority 0;
 
 
 def spreads(host, servers, prefix):
-    """Milliseconds from the first server's answer to the last one's."""
+    """Returns, for each change, the milliseconds between the first and the last server that serves the change."""
     control, took = Control(host.socket), []
     for number in range(CHANGES):
         name = f"{prefix}{number}.home.arpa"
@@ -32,7 +32,7 @@ def spreads(host, servers, prefix):
 
 
 def revocations(cluster, servers):
-    """Milliseconds from the start of the command until no server resolves the host's name."""
+    """Returns, for each revocation, the milliseconds from starting the command until no server resolves the host."""
     took = []
     for number in range(REVOCATIONS):
         host = cluster.admit(f"revoked-{number}", "host")
@@ -54,11 +54,11 @@ def measure():
         servers = [cluster.node(f"d{i}", "dns") for i in range(SERVERS)]
         host = cluster.node("h1", "host")
         for node in cluster.nodes.values():
-            until("it is ready", node.start().is_healthy)
-        results = {"no loss": spreads(host, servers, "a")}
+            until("the node is ready", node.start().is_healthy)
+        results = {"no packet loss": spreads(host, servers, "a")}
         subprocess.run(["nft", "-f", "-"], text=True, check=True,
                        input=LOSS.format(ports=", ".join(str(server.port) for server in servers)))
-        results["3 % loss"] = spreads(host, servers, "b")
+        results["3% packet loss"] = spreads(host, servers, "b")
         subprocess.run(["nft", "delete", "table", "ip", "bench"], check=True)
         return results, revocations(cluster, servers)
 
@@ -66,14 +66,14 @@ def measure():
 def main():
     figures = Figures()
     accepts, connects, size = map(int, subprocess.check_output([BUILD / "tests" / "bench" / "handshake_cost"]).split())
-    figures.add("signatures of a stream, accepting end", accepts / 1000, "ms", 0.3)
-    figures.add("signatures of a stream, connecting end", connects / 1000, "ms", 0.3)
-    figures.add("bytes that they add", size, "bytes", 300)
+    figures.add("handshake CPU time, accepting side", accepts / 1000, "ms", 0.3)
+    figures.add("handshake CPU time, connecting side", connects / 1000, "ms", 0.3)
+    figures.add("handshake size overhead", size, "bytes", 300)
     delays, revoked = measure()
     for network, values in delays.items():
         for share in 50, 90, 99:
-            figures.add(f"first to last of {SERVERS} DNS servers, {network}, p{share}", percentile(values, share), "ms")
-    figures.add("revoke to the last DNS server, worst", max(revoked), "ms", 100)
+            figures.add(f"spread across {SERVERS} DNS servers, {network}, p{share}", percentile(values, share), "ms")
+    figures.add("revocation to removal from all DNS servers, max", max(revoked), "ms", 100)
     print(figures.table())
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# keys.sh: measures the cost of node authentication: a handshake, events to seven DNS servers
-# with and without loss, and `revoke`; see keys.py. Requires root, for a network namespace.
+# keys.sh: measures the cost of node authentication: the handshake, event delivery to seven DNS servers
+# with and without packet loss, and `revoke`; see keys.py. Requires root, for a network namespace.
 # packages: nftables
 set -euo pipefail
 cd "$(dirname "$0")/../.."

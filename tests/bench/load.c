@@ -102,7 +102,7 @@ static int connect_to(const struct load *load, const char *target)
             give_up(load, target, "no IPv4 address with a port");
         }
     } else {
-        give_up(load, target, "neither the path of a socket nor IPV4:PORT");
+        give_up(load, target, "invalid target: expected a socket path or IPV4:PORT");
     }
     int fd = socket(name.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0 || connect(fd, &name.any, size) != 0) {
@@ -224,9 +224,9 @@ static void read_in(struct load_link *link)
         return;
     }
     if (got <= 0) {
-        lose(link, got < 0 ? strerror(errno) : "the peer closed it");
+        lose(link, got < 0 ? strerror(errno) : "closed by the peer");
     } else if (!link->load->protocol->received(link, (struct hm_bytes){bytes, (size_t)got})) {
-        lose(link, "what came is no answer");
+        lose(link, "invalid response");
     }
 }
 
@@ -273,7 +273,7 @@ static void run_loop(struct load *load)
         int patience = load->failover ? PAUSE_MS : (int)SILENCE_MS;
         int count = epoll_wait(load->epoll, events, EVENTS_MAX, patience);
         if (count == 0 && !load->failover) {
-            give_up(load, load->verb, "no answer for 10 s");
+            give_up(load, load->verb, "no response for 10 s");
         }
         for (int i = 0; i < count; i++) {
             struct load_link *link = events[i].data.ptr;
@@ -353,7 +353,7 @@ static int report(struct load *load)
     struct rusage usage;
     (void)getrusage(RUSAGE_SELF, &usage);
     if (load->answer_count == 0) {
-        (void)fprintf(stderr, "%s: nothing was answered as wished\n", load->verb);
+        (void)fprintf(stderr, "%s: no request succeeded\n", load->verb);
         return 1;
     }
     qsort(load->answers, load->answer_count, sizeof *load->answers, compare);
@@ -377,15 +377,14 @@ static int usage(const struct load_protocol *protocol)
 {
     (void)fprintf(stderr,
                   "usage: load VERB [OPTION..] TARGET..\n%s"
-                  "  --clients N      each with one request on its way (1)\n"
-                  "  --connections N  that they share (as many as clients)\n"
-                  "  --seconds S      that count (2), after --warm-up S (0.5)\n"
-                  "  --bytes N        of a value (200)\n"
-                  "  --run NAME       what keys begin with (run)\n"
-                  "  --failover       one client: what fails goes to the next target, again and "
-                  "again\n"
-                  "A target is the path of a UNIX socket or IPV4:PORT; without --failover the "
-                  "first one\nalone is used.\n",
+                  "  --clients N      clients, each with one request in flight (1)\n"
+                  "  --connections N  connections that the clients share (one per client)\n"
+                  "  --seconds S      measured duration (2), after --warm-up S (0.5)\n"
+                  "  --bytes N        value size (200)\n"
+                  "  --run NAME       key prefix (run)\n"
+                  "  --failover       with one client: retry failed requests at the next target\n"
+                  "A target is the path of a UNIX socket or IPV4:PORT.\n"
+                  "Without --failover, only the first target is used.\n",
                   protocol->usage);
     return 2;
 }

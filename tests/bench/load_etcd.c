@@ -233,10 +233,10 @@ static int on_close(nghttp2_session *session, int32_t id, uint32_t code, void *u
     struct hm_bytes answer = hm_buf_view(&stream->answer);
     const char *why = NULL;
     if (!stream->grpc_ok || answer.size < GRPC_HEAD) {
-        why = stream->message[0] != 0 ? stream->message : "the stream was closed without an answer";
+        why = stream->message[0] != 0 ? stream->message : "the stream was closed with no response";
     } else if (etcd->verb->field != 0) {
         answer = (struct hm_bytes){answer.data + GRPC_HEAD, answer.size - GRPC_HEAD};
-        why = find_number(answer, etcd->verb->field) == 1 ? NULL : "the answer is another one";
+        why = find_number(answer, etcd->verb->field) == 1 ? NULL : "unexpected response";
     }
     load_done(stream->link->load, stream->client, why);
     return 0;
@@ -315,9 +315,9 @@ static bool choose(struct load *load)
 int main(int argc, char **argv)
 {
     static const struct load_protocol protocol = {
-        .usage = "  put     a value, each client under its own key\n"
-                 "  create  a new key with a value, if nobody has it: a transaction\n"
-                 "  get     the first client's key, linearizable\n",
+        .usage = "  put     write a value, with one key per client\n"
+                 "  create  create a key in a transaction, if the key does not exist\n"
+                 "  get     read the first client's key (linearizable)\n",
         .choose = choose,
         .open = open_session,
         .request = request,

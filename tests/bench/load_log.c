@@ -35,7 +35,7 @@ struct link_state {
 
 static const char *check_kind(enum hm_message_kind kind, enum hm_message_kind wanted)
 {
-    return kind == wanted ? NULL : "the answer is of another kind";
+    return kind == wanted ? NULL : "unexpected response kind";
 }
 
 static void fill_status(const struct load *load, uint32_t client, struct hm_message *request)
@@ -97,7 +97,7 @@ static const char *check_read(const struct load *load, uint32_t client, enum hm_
     uint64_t next = hm_get_varint(rest);
     uint64_t count = hm_get_varint(rest);
     if (next != log->written[client] + 1 || count != 1) {
-        return "the entry is not there";
+        return "entry not found";
     }
     return check_kind(kind, HM_MSG_log_page);
 }
@@ -176,7 +176,7 @@ static const char *check_set(const struct load *load, uint32_t client, enum hm_m
     struct hm_bytes json = hm_get_bytes(rest, hm_get_varint(rest));
     const char copies[] = "\"acks\":1,";
     if (memmem(json.data, json.size, copies, sizeof copies - 1)) {
-        return "only one replica has it";
+        return "only one replica stored the write";
     }
     return check_kind(kind, HM_MSG_answer);
 }
@@ -284,11 +284,11 @@ static bool choose(struct load *load)
 int main(int argc, char **argv)
 {
     static const struct load_protocol protocol = {
-        .usage = "  status  how the node is: what a command costs that waits for nobody\n"
-                 "  append  a value to the log\n"
-                 "  read    an entry of the log, linearizable\n"
-                 "  register  a name that nobody has\n"
-                 "  set     a row of a dataset\n",
+        .usage = "  status    query the node's status (a baseline without replication)\n"
+                 "  append    append a value to the log\n"
+                 "  read      read a log entry (linearizable)\n"
+                 "  register  register a new name\n"
+                 "  set       write a row of a dataset\n",
         .choose = choose,
         .open = open_state,
         .request = request,

@@ -37,7 +37,7 @@ static bool received(struct load_link *link, struct hm_bytes bytes)
         return false;
     }
     if (count) {
-        load_done(link->load, client, count[1] == '0' ? "no replica has it" : NULL);
+        load_done(link->load, client, count[1] == '0' ? "write not replicated" : NULL);
     }
     return true;
 }
@@ -50,8 +50,8 @@ static void no_session(struct load_link *link)
 int main(int argc, char **argv)
 {
     static const struct load_protocol protocol = {
-        .usage = "  set   a key, with a connection for each client\n"
-                 "  sync  the same, on the disk of a replica (from Redis 7.2 on)\n",
+        .usage = "  set   write a key, with one connection per client\n"
+                 "  sync  like set, but wait for a replica's disk (Redis 7.2 or later)\n",
         .choose = choose,
         .open = no_session,
         .request = request,

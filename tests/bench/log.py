@@ -19,10 +19,10 @@ from own_log import Hivemind
 from peer_etcd import Etcd
 from processes import busy_percent, cpu_seconds, worst_mib
 
-NAMES_MEASURE = "names register, 64 clients"
-RUNNING = "p99 but for when the machine stood still"
-# measure: our verb (None: there is no such command), etcd's verb, clients, goals. A goal of the rate
-# is in times of etcd's; so are those of times, where the machine sets the absolute numbers.
+NAMES_MEASURE = "name registration, 64 clients"
+RUNNING = "p99 excluding VM pauses"
+# Workload: (Hivemind's operation, etcd's operation, clients, goals). Goals are multiples of etcd's result, because the
+# absolute values depend on the machine.
 MEASURES = {
     "1 writer": ("append", "put", 1, {"p50": 0.45}),
     "64 writers": ("append", "put", 64, {"rate": 7}),
@@ -33,8 +33,8 @@ MEASURES = {
 GAP_VERBS = ("append", "put")
 GAP_GOAL_S = 0.15
 PRIVATE_GOAL_MIB = 8
-# Clients share a few connections: measured with 1 to 8, etcd is equally fast; with one connection a
-# client it is slower by a third.
+# Clients share a few connections. etcd is equally fast with 1 to 8 connections, and a third slower with one connection
+# per client.
 CONNECTIONS = 4
 WARM_UP_S = 0.5
 GAP_SECONDS = 5
@@ -58,16 +58,15 @@ def command_of(side, verb, clients, seconds, run, *more):
 
 def outcome(side, done, said):
     if done.returncode:
-        raise Failed(f"{side.name}: {pathlib.Path(done.args[0]).name} ended with {done.returncode}")
+        raise Failed(f"{side.name}: {pathlib.Path(done.args[0]).name} exited with status {done.returncode}")
     found = json.loads(said)
     if found["failures"]:
-        raise Failed(f"{side.name}: {found['failures']} of {found['all_answers']} answers were "
-                     "failures")
+        raise Failed(f"{side.name}: {found['failures']} of {found['all_answers']} requests failed")
     return found
 
 
 def load(side, verb, clients, seconds, run):
-    """What the generator found, with the processor time of all nodes for each answer."""
+    """Runs the load generator. Returns its results, with the total CPU time of all nodes per response."""
     command = command_of(side, verb, clients, seconds, run)
     before = cpu_seconds(side.pids())
     done = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=False)
@@ -80,7 +79,7 @@ def load(side, verb, clients, seconds, run):
 
 
 def gap(side, verb, run):
-    """Seconds without an answer for one writer whose leader is killed."""
+    """Kills the leader, and returns the longest time in seconds that a single writer gets no response."""
     command = command_of(side, verb, 1, GAP_SECONDS, run, "--failover")
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as writer:
         time.sleep(WARM_UP_S + KILL_AFTER_S)
@@ -92,10 +91,10 @@ def gap(side, verb, run):
     return found["gap_ms"] / 1000
 
 
-# ---- the disk below both ----
+# ---- disk baseline ----
 
 def probe(directory, is_append):
-    """Writes of a value a second, each with fdatasync, at the end of a file or over what is there."""
+    """Returns the writes per second, each followed by fdatasync, when appending to a file or overwriting it."""
     path = directory / "probe"
     value, count = b"p" * VALUE_BYTES, 0
     file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC, 0o600)
@@ -129,7 +128,7 @@ def add_measure(figures, name, goals, ours, peers):
     add("p99", "p99_us", "ms", 1e-3)
     if RUNNING in goals:
         add(RUNNING, "running_p99_us", "ms", 1e-3)
-    add("CPU of all nodes an operation", "cpu_us", "us")
+    add("CPU per operation, all nodes", "cpu_us", "us")
 
 
 def throughput(sides, figures, options):
@@ -138,25 +137,25 @@ def throughput(sides, figures, options):
     for number in range(options.rounds):
         for name, (*verbs, clients, _) in MEASURES.items():
             if name == NAMES_MEASURE and before_names is None:
-                before_names = memory(sides, figures, "after appends alone", PRIVATE_GOAL_MIB)
+                before_names = memory(sides, figures, "after appends only", PRIVATE_GOAL_MIB)
             for side, verb, found in zip(sides, verbs, results[name]):
                 if verb:
                     progress(f"round {number + 1} of {options.rounds}, {side.name}: {name}")
                     found.append(load(side, verb, clients, options.seconds, f"round-{number}"))
     for name, (*_, goals) in MEASURES.items():
         add_measure(figures, name, goals, *results[name])
-    grown = memory(sides, figures, "after all that", PRIVATE_GOAL_MIB) - before_names
+    grown = memory(sides, figures, "after all workloads", PRIVATE_GOAL_MIB) - before_names
     names = sum(one["all_answers"] for one in results[NAMES_MEASURE][0])
-    figures.add(f"of that each of {names} names", grown * (1 << 20) / names, "B")
+    figures.add(f"memory growth per name ({names} names)", grown * (1 << 20) / names, "B")
     return [[max(one[key] for found in results.values() for one in found[i])
              for key in ("client_percent", "still_percent")] for i in (0, 1)]
 
 
 def memory(sides, figures, when, goal=None):
-    """Returns our private memory."""
+    """Adds the memory rows. Returns Hivemind's private memory in MiB."""
     ours, peers = (worst_mib(side.pids()) for side in sides)
     for what, here, there in zip(("private memory", "PSS"), ours, peers):
-        figures.add(f"{what} a member, {when}", here, "MiB", goal if what != "PSS" else None, "etcd",
+        figures.add(f"{what} per node, {when}", here, "MiB", goal if what != "PSS" else None, "etcd",
                     there)
     return ours[0]
 
@@ -166,18 +165,18 @@ def gaps(sides, figures, rounds):
     for number in range(rounds):
         for side, verb, took in zip(sides, GAP_VERBS, found):
             if verb:
-                progress(f"leader lost {number + 1} of {rounds}, {side.name}")
+                progress(f"leader crash {number + 1} of {rounds}, {side.name}")
                 took.append(gap(side, verb, f"gap-{number}"))
-    for what, percent in (("median", 50), ("worst", 100)):
+    for what, percent in (("median", 50), ("max", 100)):
         values = [percentile(took, percent) if took else None for took in found]
-        figures.add(f"leader killed: longest gap of one writer, {what}", values[0], "s",
+        figures.add(f"write outage after a leader crash, {what}", values[0], "s",
                     GAP_GOAL_S if percent == 50 else None, "etcd", values[1])
 
 
-# ---- all of it ----
+# ---- main ----
 
 def measure(sides, figures, options):
-    progress("three nodes of each")
+    progress("starting three Hivemind nodes and three etcd members")
     for side in sides:
         side.bring_up()
     memory(sides, figures, "fresh")
@@ -189,23 +188,23 @@ def measure(sides, figures, options):
 def explain(busy, disk, busiest):
     (used, still), (peer_used, peer_still) = busiest
     return f"""
-{os.cpu_count()} processors, {busy:.0f}% busy before this began; the load generators, which share them, took at most {used:.0f}% of one
-beside hivemind, {peer_used:.0f}% beside etcd. Of the time of a load the machine stood still, for its host gave it no
-processor (tests/bench/machine_stalls.h), for at most {still:.0f}% beside hivemind, {peer_still:.0f}% beside etcd. Values of {VALUE_BYTES} bytes; each
-client waits for its answer before it asks again; up to {CONNECTIONS} connections, all to the leader; all nodes and clients
-are on this machine and this loopback. The idle cluster of the other stays up meanwhile. etcd: Debian's,
-default configuration. Disk, one writer: append and fdatasync {disk[0]:.0f}/s, overwrite and fdatasync {disk[1]:.0f}/s.
-A writer whose leader is killed goes on at the next node, after 20 ms of silence or at once when it is
-refused. Each of the 64 clients that register names is the owner of all of its names, a text of 200 bytes.
-A row without a value: there is no such command yet."""
+{os.cpu_count()} CPUs, {busy:.0f}% busy before the run. All nodes and clients run on this machine and use loopback.
+Values are {VALUE_BYTES} bytes. Each client has one request in flight; the clients share up to {CONNECTIONS} connections to the leader.
+etcd is Debian's build with its default configuration. The cluster that is not being measured keeps running, idle.
+The load generator used at most {used:.0f}% of one CPU with Hivemind, and {peer_used:.0f}% with etcd.
+VM pauses, in which the hypervisor did not run this machine, took at most {still:.0f}% of a round with Hivemind,
+and {peer_still:.0f}% with etcd.
+Disk baseline with one writer: {disk[0]:.0f} appends/s and {disk[1]:.0f} overwrites/s, each followed by fdatasync.
+After a leader crash, the writer tries the next node after a 20 ms timeout, or immediately after an error.
+In the name registration workload, each client registers all of its names with the same {VALUE_BYTES}-byte owner."""
 
 
 def main():
     parser = argparse.ArgumentParser(prog="bench log", description=__doc__)
-    parser.add_argument("--json", metavar="FILE", help="also write the rows there")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=2, help="that count, of each load")
-    parser.add_argument("--build", default="build", help="where programs are; data goes below it")
+    parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
+    parser.add_argument("--rounds", type=int, default=3, help="number of rounds")
+    parser.add_argument("--seconds", type=float, default=2, help="measured duration of each workload")
+    parser.add_argument("--build", default="build", help="build directory; the data directories are created in it")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     build = pathlib.Path(options.build).resolve()
@@ -218,7 +217,7 @@ def main():
         sides.append(Etcd(directory, build))
         busiest = measure(sides, figures, options)
     except (Failed, OSError, subprocess.SubprocessError) as failed:
-        print(f"bench log: could not measure: {failed}", file=sys.stderr)
+        print(f"bench log: measurement failed: {failed}", file=sys.stderr)
         return 1
     finally:
         for side in sides:

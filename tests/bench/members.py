@@ -1,6 +1,5 @@
-"""Compares a cluster of many nodes with serf: time to form, cost when nothing happens, and time to learn of
-changes. Uses real processes on one loopback interface, in a network namespace. `--count N` measures only how
-fast N of our nodes join."""
+"""Compares a Hivemind cluster with Serf: the time to form the cluster, its idle cost, and the time to detect failures
+and deliver events. The nodes are real processes on loopback. `--count N` measures only Hivemind, with N nodes."""
 
 import argparse
 import base64
@@ -25,45 +24,46 @@ from event_readers import MissingOutput
 SIZES = "10,50,100"
 COUNT_MAX = 2000
 CALM_S, IDLE_S = 10, 15
-WARM_UP = 20       # events: by then links that bring nothing new are quiet
-EVENT_S = 5        # an event that is not everywhere by then is lost
-DATA_BYTES = 400   # of an event; nothing that is sent without one is so large and goes by itself
-STALL_S = 0.6      # a node that is silent for longer than about 1.3 s is gone
+WARM_UP = 20       # events; after these, redundant gossip links have been pruned
+EVENT_S = 5        # an event that has not reached all nodes after this time counts as lost
+DATA_BYTES = 400   # event payload; larger than any packet of an idle cluster
+STALL_S = 0.6      # a node that is unresponsive for more than about 1.3 s is removed
 STALLING_S = 20
 
-GOALS = {  # of our side: the same at every size, save where a size is named
+GOALS = {  # (unit, Hivemind's goal); a dictionary limits the goal to certain cluster sizes
     "joined": ("s", {100: 0.5}), "private": ("MiB", 0.7), "pss": ("MiB", 0.7), "idle": ("B/s", 200),
-    "lost": ("events", 0), "unmeasured": ("accidents", 0),
+    "lost": ("events", 0), "unmeasured": ("failures", 0),
     "killed": ("s", 0.25), "silent": ("s", 2), "false": ("nodes", 0), "event": ("ms", {100: 60}),
     "payloads": ("", {100: 1.1})}
 NAMES = {
-    "joined": "joined, each knows of all", "private": "private memory a node", "pss": "PSS a node",
-    "idle": "sent when idle, a node (from IP up)",
-    "idle_first": "the same, one of the first three (control plane)",
-    "killed": "killed to known gone by all, median", "killed_worst": "the same, worst",
-    "silent": "silent to known gone by all, median", "silent_worst": "the same, worst",
-    "false": "declared gone while a third of the nodes stall",
-    "event": "event to all, median", "event_worst": "the same, worst",
-    "lost": "events that did not reach all in 5 s",
-    "unmeasured": "accidents not seen by all, not in these times",
-    "payloads": "packets with an event's data, a node"}
-UNITS = {"lost": "events", "unmeasured": "accidents", "idle_first": "B/s", "killed_worst": "s", "silent_worst": "s", "event_worst": "ms"}
+    "joined": "time until all nodes have joined", "private": "private memory per node", "pss": "PSS per node",
+    "idle": "idle traffic per node",
+    "idle_first": "idle traffic per initial node (control node)",
+    "killed": "crash detected by all nodes, median", "killed_worst": "crash detected by all nodes, max",
+    "silent": "hang detected by all nodes, median", "silent_worst": "hang detected by all nodes, max",
+    "false": "false removals while a third of the nodes stall",
+    "event": "event delivered to all nodes, median", "event_worst": "event delivered to all nodes, max",
+    "lost": "events not delivered to all nodes in 5 s",
+    "unmeasured": "failure rounds that timed out (excluded above)",
+    "payloads": "copies of an event per node"}
+UNITS = {"lost": "events", "unmeasured": "failures", "idle_first": "B/s", "killed_worst": "s", "silent_worst": "s", "event_worst": "ms"}
 
 
 def progress(text):
     print(f"-- {text}", file=sys.stderr, flush=True)
 
 
-# ---- one measure each; `side` is a cluster of either kind ----
+# ---- measurements; `side` is a Hivemind or Serf cluster ----
 
 def join(side, count):
-    """Seconds from the start of the first of the others until all know of each other."""
+    """Starts the initial nodes and then the other nodes. Returns the seconds from starting the other nodes until every
+    node has the full member list, and until the last process was started."""
     new = range(FIRST + 1, count + 1)
     side.start_first()
     start = time.monotonic()
     for number in new:
         side.start(number)
-        side.voices.listen(0)  # the first say a lot about the others: nobody is to wait for us
+        side.voices.listen(0)  # drain the pipes, so that no node blocks on its output
     started = time.monotonic() - start
     side.wait_whole(count, new)
     return time.monotonic() - start, started
@@ -75,8 +75,8 @@ def memory(side):
 
 
 def idle(side):
-    """Bytes a second that a node sends: one of the others, one of the first (ours: the control plane,
-    whose log has its heartbeat). Nothing else uses this network."""
+    """Returns the bytes per second sent by an ordinary node and by an initial node. Hivemind's initial nodes are the
+    control nodes, which also send Raft heartbeats. Requires that nothing else uses the network."""
     first = set().union(*(ports_of(side.voices.pid(n)) for n in range(1, FIRST + 1)))
     sent, took = capture(IDLE_S)
     by_first = sum(count for port, count in sent.items() if port in first)
@@ -89,11 +89,11 @@ def random_text(size):
 
 
 def events(side, rounds, own_network):
-    """Milliseconds from before the command to the last node of each that came to all, how often its
-    data is sent, and how many did not come to all."""
+    """Returns the delivery times in milliseconds of the events that reached all nodes, the number of copies of an
+    event per node, and the number of events that did not reach all nodes."""
     took, payloads, lost, data = [], [], 0, random_text(DATA_BYTES)
     for number in range(WARM_UP + 2 * rounds):
-        timed = number < WARM_UP + rounds  # the others are counted
+        timed = number < WARM_UP + rounds  # the remaining rounds count packets
         wire = None if timed or not own_network else Wire(256 << 20)
         side.voices.forget()
         start = time.monotonic()
@@ -104,7 +104,7 @@ def events(side, rounds, own_network):
                 took.append((time.monotonic() - start) * 1000)
         except MissingOutput:
             lost += 1
-        side.voices.listen_for(0.3)  # copies that are late; and the next does not catch up with it
+        side.voices.listen_for(0.3)  # wait for late copies, and keep consecutive events apart
         if wire:
             payloads.append(sum(size >= DATA_BYTES for _, size in wire.queued()))
             wire.close()
@@ -112,9 +112,9 @@ def events(side, rounds, own_network):
 
 
 def dies(side, number, how):
-    """Seconds until all others have removed it; None: not all have, or not all have it in again. A
-    stopped process is silent: nothing refuses what is sent to it, as when the machine loses its
-    power."""
+    """Sends the signal `how` to a node, and then restarts the node. Returns the seconds until all other nodes have
+    removed the node, or None if the removal or the rejoin timed out. A stopped process does not reject packets, like a
+    machine that has lost power."""
     others = [other for other in side.numbers() if other != number]
     side.voices.listen_for(random.uniform(1, 2))
     side.voices.forget()
@@ -138,7 +138,7 @@ def dies(side, number, how):
 
 
 def deaths(side, count, rounds, how):
-    """The seconds of those that all have seen, and how many others there were."""
+    """Returns the detection times in seconds, and the number of rounds that timed out."""
     victims = [FIRST + 1 + i % (count - FIRST) for i in range(rounds)]
     took = [dies(side, number, how) for number in victims]
     seen = [seconds for seconds in took if seconds is not None]
@@ -146,13 +146,12 @@ def deaths(side, count, rounds, how):
 
 
 def middle_and_worst(values):
-    """None, where nothing was reached in time."""
+    """Returns the median and the maximum, or (None, None) if there are no values."""
     return (percentile(values, 50), max(values)) if values else (None, None)
 
 
 def stalls(side):
-    """Every third node, one of the control plane among them, stands still again and again. How many
-    were declared gone."""
+    """Repeatedly pauses every third node, including one control node. Returns the number of removed nodes."""
     side.voices.forget()
     end = time.monotonic() + STALLING_S
     turns = [(time.monotonic() + random.uniform(0, 2 * STALL_S), number, False)
@@ -169,37 +168,37 @@ def stalls(side):
     return len(side.failed())
 
 
-# ---- a size, on both sides ----
+# ---- comparison at one cluster size ----
 
 def measure_side(side, count, options, found):
-    progress(f"{side.name}, {count}: joins")
+    progress(f"{side.name}, {count} nodes: join")
     found["joined"], _ = join(side, count)
-    progress(f"{side.name}, {count}: events")
+    progress(f"{side.name}, {count} nodes: events")
     took, found["payloads"], found["lost"] = events(side, options.rounds, options.own_network)
     found["event"], found["event_worst"] = middle_and_worst(took)
-    progress(f"{side.name}, {count}: idle")
+    progress(f"{side.name}, {count} nodes: idle")
     side.voices.listen_for(CALM_S)
     found["idle"], found["idle_first"] = idle(side) if options.own_network else (None, None)
     found["private"], found["pss"] = memory(side)
     found["unmeasured"] = 0
     for what, how in (("silent", signal.SIGSTOP), ("killed", signal.SIGKILL)):
-        progress(f"{side.name}, {count}: {options.rounds} of them {what}")
+        progress(f"{side.name}, {count} nodes: {options.rounds} failures by {how.name}")
         took, others = deaths(side, count, options.rounds, how)
         found[what], found[f"{what}_worst"] = middle_and_worst(took)
         found["unmeasured"] += others
-    progress(f"{side.name}, {count}: a third stalls")
+    progress(f"{side.name}, {count} nodes: a third of the nodes stall")
     found["false"] = stalls(side)
 
 
 def measured(side, count, options):
-    """Of a peer as much as it reached: that it does not come together is no reason to end this."""
+    """Returns the results for one cluster. If Serf times out, returns its partial results instead of failing."""
     found = {}
     try:
         measure_side(side, count, options, found)
     except MissingOutput as missing_output:
         if isinstance(side, Hivemind):
             raise
-        progress(f"{side.name}, {count}: {missing_output}")
+        progress(f"{side.name}, {count} nodes: {missing_output}")
     finally:
         side.stop()
     return found
@@ -214,19 +213,19 @@ def compare(figures, sizes, options):
             unit, goal = GOALS.get(key, (UNITS.get(key), None))
             goal = goal.get(count) if isinstance(goal, dict) else goal
             if own.get(key) is not None:
-                figures.add(f"{count}: {name}", own[key], unit, goal, None if options.alone else "serf",
+                figures.add(f"{count} nodes: {name}", own[key], unit, goal, None if options.alone else "serf",
                             peer.get(key))
     first, last = sizes[0], sizes[-1]
     if first != last and options.own_network:
-        figures.add(f"sent when idle, {last} nodes over {first}",
+        figures.add(f"idle traffic per node, {last} nodes relative to {first}",
                     found[last]["idle"] / found[first]["idle"], "times", 1.05)
 
 
-# ---- many of ours ----
+# ---- one large Hivemind cluster ----
 
 def start_alone_ms(side):
-    """What the start of a process costs before it speaks to anybody: reading its configuration and
-    its modules, as check-config does."""
+    """Returns the startup time of a process before it contacts the cluster, measured with check-config, which loads
+    the configuration and the modules."""
     rounds = 50
     start = time.monotonic()
     for _ in range(rounds):
@@ -235,50 +234,50 @@ def start_alone_ms(side):
 
 
 def crowd(figures, side, count, options):
-    progress(f"{count} nodes join")
+    progress(f"{count} nodes: join")
     alone_ms = start_alone_ms(side)
     whole, started = join(side, count)
     cpu = cpu_seconds(side.voices.pids())
-    figures.add(f"{count} joined, each knows of all (control plane of three running)", whole, "s",
+    figures.add(f"time until {count} nodes have joined (control nodes already running)", whole, "s",
                 10 if count >= 1000 else None)
-    figures.add("of that until the last was started", started, "s")
-    figures.add("start of one process until it would join, alone", alone_ms, "ms")
-    figures.add(f"processors' time of all since their start, over {os.cpu_count()} processors",
+    figures.add("time until the last process was started", started, "s")
+    figures.add("startup time of a single process, before joining", alone_ms, "ms")
+    figures.add(f"total CPU time of all nodes, divided by {os.cpu_count()} CPUs",
                 cpu / os.cpu_count(), "s")
     progress("idle")
     side.voices.listen_for(CALM_S)
     before, start = cpu_seconds(side.voices.pids()), time.monotonic()
     if options.own_network:
         host, control = idle(side)
-        figures.add("sent when idle, a node (from IP up)", host, "B/s", 200)
-        figures.add("the same, one of the control plane", control, "B/s")
+        figures.add("idle traffic per node", host, "B/s", 200)
+        figures.add("idle traffic per control node", control, "B/s")
     else:
         side.voices.listen_for(IDLE_S)
     used = (cpu_seconds(side.voices.pids()) - before) / (time.monotonic() - start)
-    figures.add("processor when idle, a node", used / count * 100, "%")
+    figures.add("idle CPU usage per node", used / count * 100, "%")
     private, pss = memory(side)
-    figures.add("private memory a node", private, "MiB", 0.7)
-    figures.add("PSS a node", pss, "MiB", 0.7)
+    figures.add("private memory per node", private, "MiB", 0.7)
+    figures.add("PSS per node", pss, "MiB", 0.7)
     private, pss = memory_kib(side.voices.pid(1))
     figures.add(f"private memory, {name_of(1)}", private / 1024, "MiB")
     figures.add(f"PSS, {name_of(1)}", pss / 1024, "MiB")
     took, others = deaths(side, count, options.rounds, signal.SIGKILL)
     middle, worst = middle_and_worst(took)
-    figures.add("killed to known gone by all, median", middle, "s", 0.25)
-    figures.add("the same, worst", worst, "s")
-    figures.add("of these not seen by all", others, "accidents", 0)
+    figures.add("crash detected by all nodes, median", middle, "s", 0.25)
+    figures.add("crash detected by all nodes, max", worst, "s")
+    figures.add("failure rounds that timed out (excluded above)", others, "failures", 0)
 
 
-# ---- all of it ----
+# ---- main ----
 
 def too_late(*_):
-    raise Failed("it took longer than --minutes")
+    raise Failed("time limit reached; raise it with --minutes")
 
 
 def size(text):
     number = int(text)
     if not 2 * FIRST < number <= COUNT_MAX:
-        raise argparse.ArgumentTypeError(f"{number}: from {2 * FIRST + 1} to {COUNT_MAX} nodes")
+        raise argparse.ArgumentTypeError(f"invalid cluster size {number}: must be from {2 * FIRST + 1} to {COUNT_MAX}")
     return number
 
 
@@ -288,25 +287,26 @@ def sizes(text):
 
 def parse():
     parser = argparse.ArgumentParser(prog="bench members", description=__doc__)
-    parser.add_argument("--json", metavar="FILE", help="also write the rows there")
-    parser.add_argument("--sizes", type=sizes, default=SIZES, help="nodes, 10,50,100 for example")
-    parser.add_argument("--count", type=size, help="only our side, so many nodes")
-    parser.add_argument("--rounds", type=int, default=5, help="of every kind of event and accident")
-    parser.add_argument("--alone", action="store_true", help="without serf")
-    parser.add_argument("--minutes", type=int, default=40, help="it is ended then")
-    parser.add_argument("--build", default="build", help="where bin, modules and tests are")
+    parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
+    parser.add_argument("--sizes", type=sizes, default=SIZES, help="comma-separated cluster sizes (default: %(default)s)")
+    parser.add_argument("--count", type=size, help="measure only Hivemind, with this number of nodes")
+    parser.add_argument("--rounds", type=int, default=5, help="number of events, crashes and hangs to measure")
+    parser.add_argument("--alone", action="store_true", help="do not measure Serf")
+    parser.add_argument("--minutes", type=int, default=40, help="time limit for the whole benchmark")
+    parser.add_argument("--build", default="build", help="build directory")
     parser.add_argument("--own-network", action="store_true",
-                        help="nothing else uses this loopback, and we are root: count what is sent")
+                        help="also measure traffic; requires root and a dedicated network namespace")
     return parser.parse_args()
 
 
 FOOTER = """
-{processors} processors, {busy:.0f}% busy before this began. All nodes are on this machine, one cluster at a time;
-so is the program that starts them and listens. Three nodes (ours: the control plane, three voters) are
-there before the others are started at once. "Known by all": every process says so itself (ours by a
-role, tests/bench/reporter.c, serf by its log). Killed: kill -9; its ports refuse at once. Silent: stopped.
-An event is timed from before the command (`hivemind emit`, `serf event`) is started. Memory is the mean
-of the hosts. Our control plane has its files on the disk, our hosts have them in memory. Stalls of {stall} s, again and again for {stalling} s. serf: default configuration."""
+{processors} CPUs, {busy:.0f}% busy before the run. The benchmark and all nodes run on this machine, one cluster at a time.
+Three initial nodes (in Hivemind, the control nodes) start first. The other nodes then start concurrently.
+Each node reports its own view: Hivemind through the role in tests/bench/reporter.c, and Serf through its log.
+A crash is SIGKILL, after which the kernel rejects packets. A hang is SIGSTOP, after which packets get no response.
+Event times include starting `hivemind emit` or `serf event`. Traffic includes the IP, UDP and TCP headers.
+Memory is the mean of all nodes except the initial nodes. Control nodes store their data on disk, and hosts on tmpfs.
+Stalling nodes are paused repeatedly for {stall} s, for {stalling} s in total. Serf uses its default configuration."""
 
 
 def main():
@@ -327,7 +327,7 @@ def main():
         else:
             compare(figures, options.sizes, options)
     except (Failed, OSError, subprocess.SubprocessError) as failed:
-        print(f"bench members: could not measure: {failed}", file=sys.stderr)
+        print(f"bench members: measurement failed: {failed}", file=sys.stderr)
         return 1
     print(figures.table())
     print(FOOTER.format(processors=os.cpu_count(), busy=busy, stall=STALL_S, stalling=STALLING_S))

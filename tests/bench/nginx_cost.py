@@ -77,7 +77,7 @@ def measure(nginx, ports):
         print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
     print_generated(nginx)
     assert nginx.feed(*lines, "vhost shop.example web", "closed wiki.example wiki") == "ok"
-    print("while another site has a rule, as by --internal:")
+    print("while another site has an IP allowlist (--internal):")
     for name in "service", "vhost":
         print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
     print_generated(nginx)

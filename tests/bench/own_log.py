@@ -33,11 +33,11 @@ class Hivemind(Cluster):
         for log in (LOG, NAMES):
             until(f"log {log} has a leader", lambda log=log: self.leader_of_log(log))
         for node in CONTROLS:
-            until(f"{node} is well",
+            until(f"{node} is healthy",
                   lambda n=node: self.ask(n, "status", check=False).returncode == 0)
 
     def leader_of_log(self, log=LOG):
-        """Its name, once all that run agree; else None."""
+        """Returns the leader's name if all running nodes agree on the leader, and otherwise None."""
         found = set()
         for node in self.processes:
             told = self.ask(node, "log", "list", "--format", "json", check=False)
@@ -47,7 +47,7 @@ class Hivemind(Cluster):
         return leader if leader in self.processes else None
 
     def targets(self, verb):
-        """Where the generator connects: the leader of the verb's log, then the others."""
+        """Returns the sockets for the load generator, starting with the leader of the log that `verb` uses."""
         log = NAMES if verb == "register" else LOG
         first, _ = until(f"log {log} has a leader", lambda: self.leader_of_log(log))
         return [self.socket(node) for node in sorted(CONTROLS, key=lambda n: n != first)]
@@ -56,7 +56,7 @@ class Hivemind(Cluster):
         return [process.pid for process in self.processes.values()]
 
     def kill_leader(self):
-        """Returns what `start` needs to bring it back."""
+        """Kills the leader. Returns the argument for `start` that restarts the node."""
         node = self.leader_of_log()
         self.kill(node)
         return node

@@ -14,7 +14,7 @@ from event_readers import Voices
 
 NET = "127.79."
 FIRST = 3  # the control plane
-# Where hosts have their files: a thousand machines have not one disk on which they wait for each other.
+# Hosts store their files on tmpfs, because real hosts do not compete for a single disk.
 MEMORY = pathlib.Path("/dev/shm")
 
 NODE = """name: {name}
@@ -87,7 +87,7 @@ class Hivemind:
         self.voices.start(number, [self.binary, "run", "-c", self.file(number)], self.environment)
 
     def start_first(self):
-        """A control plane of three voters."""
+        """Starts a control plane of three voters."""
         for number in range(1, FIRST + 1):
             self.start(number)
         self.voices.wait(self.numbers(), lambda said: 'msg="ready"' in said, "ready")
@@ -97,13 +97,13 @@ class Hivemind:
         return json.loads(self.ask(1, "members", "--all", "--format", "json"))["members"]
 
     def wait_whole(self, count, new=()):
-        """Until each knows of so many, the new ones are ready, and a control node lists them."""
+        """Waits until the nodes in `new` are ready, and every node has `count` members in its member list."""
         self.voices.wait(new, lambda said: 'msg="ready"' in said, "ready")
-        self.voices.wait(self.numbers(), self.whole.search, f"that there are {count} members")
+        self.voices.wait(self.numbers(), self.whole.search, f"{count} members")
         until(f"{count} members", lambda: len(self.members()) == count)
 
     def wait_joined(self, number, by):
-        self.voices.wait([number, *by], self.whole.search, f"that {name_of(number)} is in again")
+        self.voices.wait([number, *by], self.whole.search, f"that {name_of(number)} rejoined")
 
     def wait_failed(self, number, by):
         self.voices.wait(by, lambda said: f"failed {name_of(number)}\n" in said,
@@ -117,7 +117,7 @@ class Hivemind:
                          seconds)
 
     def failed(self):
-        """Those who were removed since the last `forget`."""
+        """Returns the names of the nodes that were removed since the last `forget`."""
         return {name for said in self.voices.lines.values()
                 for name in re.findall(r"^failed (\S+)$", said, re.M)}
 

@@ -13,7 +13,7 @@ CLIENT_PORT, PEER_PORT = 2379, 2380
 
 
 def free_net():
-    """A loopback network on which nobody listens at etcd's port."""
+    """Returns the prefix of a loopback network in which etcd's peer port is free."""
     for third in range(1, 255):
         net = f"127.78.{third}."
         try:
@@ -55,7 +55,7 @@ class Etcd:
                                                       stdin=subprocess.DEVNULL, env=environment)
 
     def status(self, number):
-        """Maintenance.Status of a member, through its gateway for JSON; None while it has none."""
+        """Returns the member's Maintenance.Status from its JSON gateway, or None if the request fails."""
         question = urllib.request.Request(
             self.url(number, CLIENT_PORT) + "/v3/maintenance/status", b"{}")
         try:
@@ -65,7 +65,7 @@ class Etcd:
             return None
 
     def leader(self):
-        """Its number, once all that run agree; else None."""
+        """Returns the leader's number if all running members have a leader and only one claims the role, or None."""
         found = set()
         for number in self.processes:
             status = self.status(number) or {}
@@ -80,15 +80,15 @@ class Etcd:
               lambda: len(self.processes) == len(MEMBERS) and self.leader())
 
     def targets(self, _verb):
-        """Where the generator connects: the leader, then the others."""
-        first, _ = until("a leader of etcd", self.leader)
+        """Returns the addresses for the load generator, starting with the leader."""
+        first, _ = until("etcd has a leader", self.leader)
         return [f"{self.net}{n}:{CLIENT_PORT}" for n in sorted(MEMBERS, key=lambda n: n != first)]
 
     def pids(self):
         return [process.pid for process in self.processes.values()]
 
     def kill_leader(self):
-        """Returns what `start` needs to bring it back."""
+        """Kills the leader. Returns the argument for `start` that restarts the member."""
         number = self.leader()
         process = self.processes.pop(number)
         process.kill()

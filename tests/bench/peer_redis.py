@@ -17,10 +17,10 @@ def free_ports(count):
 
 
 class Redis:
-    """With a `program` of its own, a write counts when it is on the disk of a replica, which Redis tells from 7.2 on."""
+    """If `program` is given, each write waits until a replica has it on disk, which requires Redis 7.2 or later."""
 
     def __init__(self, directory, build, program=None):
-        self.name = "redis on disks" if program else "redis"
+        self.name = "redis, replica fsync" if program else "redis"
         self.verb = "sync" if program else "set"
         self.program = program or "redis-server"
         self.dir = directory
@@ -45,7 +45,7 @@ class Redis:
                        "--appendonly", "yes", "--appendfsync", "always", *replica]
             with open(place / "log", "w", encoding="utf-8") as log:
                 self.processes.append(subprocess.Popen(command, stdout=log, stderr=log, stdin=subprocess.DEVNULL))
-        until("two replicas are in", lambda: self.ask(self.ports[0], "INFO", "replication").count("state=online") == 2)
+        until("two replicas are online", lambda: self.ask(self.ports[0], "INFO", "replication").count("state=online") == 2)
 
     def targets(self, _):
         return [f"127.0.0.1:{self.ports[0]}"]

@@ -20,7 +20,7 @@ class Serf:
     name = "serf"
 
     def __init__(self, count=0):
-        """With so many agents, each of which knows the others."""
+        """Starts `count` agents, and waits until they have formed a cluster."""
         self.voices = Voices()
         for number in range(1, count + 1):
             self.start(number)
@@ -42,9 +42,9 @@ class Serf:
             self.wait_joined(number, self.numbers())
 
     def wait_whole(self, count, _new=()):
-        """Until each knows so many, itself among them; none has gone since it started."""
+        """Waits until each agent has logged `count` joins, including its own. Assumes that no agent has left."""
         self.voices.wait(self.numbers(), lambda said: said.count("EventMemberJoin: ") >= count,
-                         f"{count} times that another joined")
+                         f"{count} joins")
 
     def wait_joined(self, number, by):
         self.voices.wait(by, lambda said: f"EventMemberJoin: agent-{number} " in said,
@@ -63,12 +63,12 @@ class Serf:
                          f"event {event}", seconds)
 
     def failed(self):
-        """Those of whom anybody has said so since the last `forget`."""
+        """Returns the names of the agents that any agent has reported as failed since the last `forget`."""
         return {name for said in self.voices.lines.values()
                 for name in re.findall(r"EventMemberFailed: (\S+)", said)}
 
     def crash(self):
-        """Kills the last agent. Seconds until all others say that it has failed."""
+        """Kills the last agent. Returns the seconds until all other agents report the failure."""
         number = max(self.numbers())
         others = [other for other in self.numbers() if other != number]
         self.voices.forget()

@@ -1,4 +1,4 @@
-"""Clients that repeat a request on one socket, and statistics of the answers."""
+"""Clients that repeat a request on one socket, and a loop that polls them until a change is visible."""
 
 import socket
 import struct
@@ -10,7 +10,7 @@ A, SRV = 1, 33
 
 
 class Dns:
-    """One question to one server."""
+    """Repeats one DNS query to one server."""
 
     def __init__(self, server, port, name, kind):
         labels = b"".join(bytes([len(part)]) + part.encode() for part in name.split("."))
@@ -24,7 +24,7 @@ class Dns:
         self.socket.close()
 
     def ask(self):
-        """The ports of an SRV answer, the addresses of another one; empty when there are none."""
+        """Returns the set of ports for an SRV query, or the set of addresses for an A query. The set may be empty."""
         self.number = (self.number + 1) & 0xffff
         number = struct.pack("!H", self.number)
         self.socket.send(number + self.question)
@@ -48,7 +48,7 @@ class Dns:
 
 
 class Http:
-    """One request over a kept connection."""
+    """Repeats one HTTP request over a keep-alive connection."""
 
     def __init__(self, address, port, host):
         self.address = (address, port)
@@ -64,11 +64,11 @@ class Http:
         while not enough(self.rest):
             more = self.socket.recv(65536)
             if not more:
-                raise Failed(f"nginx {self.address} closed in the middle of an answer")
+                raise Failed(f"nginx at {self.address} closed the connection before the end of the response")
             self.rest += more
 
     def ask(self):
-        """The status."""
+        """Sends the request, and returns the status code."""
         if not self.socket:
             self.socket = socket.create_connection(self.address, 2)
             self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -85,8 +85,8 @@ class Http:
 
 
 def race(asks, start, seconds=30, pause=0.0):
-    """Asks each in turn until its answer is as wished. Seconds from `start` to the end of that
-    answer, so what is told is at most one turn too long and never too short; and the turns."""
+    """Calls each function in the dictionary `asks` in turn until it returns true. Returns the seconds from `start`
+    for each key, and the number of polling cycles. A time is too long by at most one cycle, and never too short."""
     took, turns = {}, 0
     while len(took) < len(asks):
         turns += 1
@@ -94,7 +94,7 @@ def race(asks, start, seconds=30, pause=0.0):
             if what not in took and ask():
                 took[what] = time.monotonic() - start
         if time.monotonic() - start > seconds:
-            raise Failed(f"not within {seconds} s: {sorted(set(asks) - set(took))}")
+            raise Failed(f"timed out after {seconds} s waiting for: {sorted(set(asks) - set(took))}")
         if pause:
             time.sleep(pause)
     return took, turns

@@ -5,9 +5,8 @@ import time
 
 
 def memory_kib(pid):
-    """What a process has written to and nobody shares (Private_Dirty), and its proportional size (PSS).
-    Its resident size says less: most of it are pages of code, which all processes share and the kernel
-    can take back at any time."""
+    """Returns the private memory (Private_Dirty) and the proportional set size (PSS) of a process. The resident set
+    size is less useful, because it consists mostly of shared code pages that the kernel can reclaim."""
     with open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
         rows = dict(line.split(":", 1) for line in file.read().splitlines()[1:])
     return int(rows["Private_Dirty"].split()[0]), int(rows["Pss"].split()[0])
@@ -19,9 +18,9 @@ def worst_mib(pids):
 
 
 def cpu_seconds(pids, thread=None):
-    """Of them together, so far; or of their threads of one name. In nanoseconds as the scheduler counts them for each thread: the ticks
-    of /proc/PID/stat lose up to two hundredths of a second a process, which is most of what a small
-    one uses. A thread that has ended would be missing; those measured keep theirs."""
+    """Returns the total CPU time of the processes, or of their threads with the name `thread`. Reads the scheduler's
+    nanosecond counters, because the ticks in /proc/PID/stat lose up to 20 ms per process. Threads that have exited are
+    not counted; the measured programs do not stop their threads."""
     spent = 0
     for pid in pids:
         for task in os.listdir(f"/proc/{pid}/task"):
@@ -35,7 +34,7 @@ def cpu_seconds(pids, thread=None):
 
 
 def busy_percent():
-    """Of all processors, over a second."""
+    """Returns the utilization of all CPUs during one second."""
     def look():
         with open("/proc/stat", encoding="ascii") as file:
             ticks = [int(word) for word in file.readline().split()[1:9]]

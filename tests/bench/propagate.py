@@ -1,6 +1,6 @@
-"""Measures how fast the cluster of the demo follows a change, a crash and a lost leader, and the cost of its
-nodes when nothing happens; and the same for serf, where possible. Everything runs on this machine, so the times
-contain no network delay, and the client that polls without a pause uses a processor of its own."""
+"""Measures how quickly the demo cluster reacts to a service change, a host failure and a leader crash, and the idle
+cost of its nodes. Compares with Serf where possible. Everything runs on this machine, so the times include no network
+latency. The client polls continuously and occupies one CPU."""
 
 import argparse
 import os
@@ -19,7 +19,7 @@ from traffic import bytes_by_pid
 ANNOUNCER, VICTIM, CHECKER = "bench-1", "bench-2", "web-1"
 ADDRESSES = {ANNOUNCER: "41", VICTIM: "42"}
 BACKEND_PORT = 7001
-ROUTES = {"bench": 8081, "victim": 8082}  # service -> port of nginx that leads to it
+ROUTES = {"bench": 8081, "victim": 8082}  # service -> the nginx port that proxies to the service
 VHOST = "vhost.demo.test"
 WARM_UP = 20
 IDLE_SECONDS = 10
@@ -54,7 +54,7 @@ def progress(text):
 
 
 class Bench(Cluster):
-    """The demo's cluster with two hosts of its own, which have no checks."""
+    """The demo cluster with two additional hosts, which have no configured health checks."""
 
     def __init__(self, build):
         super().__init__(build)
@@ -69,7 +69,7 @@ class Bench(Cluster):
         conf.write_text(conf.read_text().replace("http {", "http {" + own, 1))
 
     def configure(self, host, name):
-        """Its configuration, as that of a machine that has never been there under this name."""
+        """Writes the host's configuration, with the node name `name` and a data directory for that name."""
         text = HOST.format(host=host, name=name, dir=self.dir, net=self.net, address=self.address(host))
         if host == VICTIM:
             text += f"services:\n  - name: victim\n    port: {BACKEND_PORT}\n"
@@ -83,15 +83,15 @@ class Bench(Cluster):
             self.start(node)
         self.start_nginx()
         if not self.nginx:
-            raise Failed("nginx or its module is missing")
+            raise Failed("nginx or the Hivemind nginx module was not found")
         self.settled()
 
     def settled(self):
-        """Until all are there and say that they are well."""
+        """Waits until the cluster has three voters and a leader, and all nodes are healthy."""
         until("three voters", lambda: self.voters() == 3)
         until("a leader", self.leader)
         for node in [*CONTROLS, *SERVERS, *ADDRESSES]:
-            until(f"{node} is well",
+            until(f"{node} is healthy",
                   lambda n=node: self.ask(n, "status", check=False).returncode == 0)
 
     def dns_client(self, server, name, kind):
@@ -101,10 +101,10 @@ class Bench(Cluster):
         return Http(self.net + "21", ROUTES[service], service)
 
 
-# ---- a change of a host's services ----
+# ---- service changes ----
 
 def announcements(cluster, figures, changes):
-    """One change at a time: the next is made when the last is served everywhere."""
+    """Registers and deregisters a service. Each change starts after the previous change is served everywhere."""
     control = Control(cluster.dir / f"{ANNOUNCER}.sock")
     servers = {server: cluster.dns_client(server, "_bench._tcp.demo.test", SRV)
                for server in SERVERS}
@@ -135,19 +135,19 @@ def announcements(cluster, figures, changes):
     for client in [control, *servers.values(), *routes.values()]:
         client.close()
     for what, values in came.items():
-        figures.add_percentiles(f"announce to {what}", values, "ms", 50)
-    figures.add_percentiles("announce to its report (committed, all serve it)", reported, "ms")
+        figures.add_percentiles(f"registration to {what}", values, "ms", 50)
+    figures.add_percentiles("registration to confirmation (committed and served)", reported, "ms")
     for what, values in went.items():
-        figures.add_percentiles(f"withdraw to {what}", values, "ms")
-    figures.add("one turn of asking them all (times are at most so much too long)",
+        figures.add_percentiles(f"deregistration to {what}", values, "ms")
+    figures.add("polling cycle (mean resolution of the times above)",
                 asked / turns * 1000, "ms")
 
 
-# ---- a node dies ----
+# ---- node failures ----
 
 class Victim:
-    """The host that dies, as everyone sees it. Another one takes its place each time. No three are removed within 10 s,
-    after which their addresses would stay for a while (core/state/removal_brake.c)."""
+    """The host that fails, as seen through DNS and nginx. A new node replaces the host after each failure. At most two
+    hosts are removed within 10 s, because a third removal would trigger the removal brake."""
 
     def __init__(self, cluster):
         self.cluster = cluster
@@ -172,8 +172,8 @@ class Victim:
             client.close()
 
     def dies(self, number):
-        """Seconds to the last answer without it. A stopped process is silent: nothing refuses what
-        is sent to it, as when the machine loses its power."""
+        """Sends the signal `number` to the host. Returns the seconds until DNS and nginx have removed the host. A
+        stopped process does not reject packets, like a machine that has lost power."""
         if len(self.removals) > 1:
             time.sleep(max(0, self.removals[-2] + 11 - time.monotonic()))
         start = time.monotonic()
@@ -194,30 +194,30 @@ def crashes(cluster, serf, figures, rounds):
     victim = Victim(cluster)
     killed, silent, peers = [], [], []
     for number in range(rounds):
-        progress(f"crash {number + 1} of {rounds}")
+        progress(f"host failure {number + 1} of {rounds}")
         killed.append(victim.dies(signal.SIGKILL))
         peers.append(serf.crash())
         silent.append(victim.dies(signal.SIGSTOP))
     victim.close()
-    for what, percent in (("median", 50), ("worst", 100)):
+    for what, percent in (("median", 50), ("max", 100)):
         peer = percentile(peers, percent)
-        figures.add(f"host killed to gone everywhere, {what}", percentile(killed, percent), "s",
+        figures.add(f"host crash to removal from DNS and nginx, {what}", percentile(killed, percent), "s",
                     2 if percent == 100 else None, "serf", peer)
-        figures.add(f"host silent to gone everywhere, {what}", percentile(silent, percent), "s",
-                    2 if percent == 100 else None, "serf, killed", peer)
+        figures.add(f"host hang to removal from DNS and nginx, {what}", percentile(silent, percent), "s",
+                    2 if percent == 100 else None, "serf (crash)", peer)
 
 
 def leaders(cluster, figures, rounds):
     took = []
     for number in range(rounds):
-        progress(f"leader lost {number + 1} of {rounds}")
+        progress(f"leader crash {number + 1} of {rounds}")
         control = Control(cluster.dir / f"{ANNOUNCER}.sock")
         leader = cluster.leader()
         start = time.monotonic()
         cluster.processes[leader].send_signal(signal.SIGKILL)
         control.announce("bench", BACKEND_PORT, VHOST)
         if not control.reported():
-            raise Failed("an announcement was reported without its event")
+            raise Failed("a registration was confirmed without a log index")
         took.append(time.monotonic() - start)
         control.withdraw("bench")
         control.reported()
@@ -225,11 +225,11 @@ def leaders(cluster, figures, rounds):
         cluster.kill(leader)
         cluster.start(leader)
         cluster.settled()
-    figures.add("leader killed to the next committed event, median", percentile(took, 50), "s")
-    figures.add("leader killed to the next committed event, worst", max(took), "s", 1)
+    figures.add("leader crash to next commit, median", percentile(took, 50), "s")
+    figures.add("leader crash to next commit, max", max(took), "s", 1)
 
 
-# ---- what it costs to be there ----
+# ---- idle cost ----
 
 def memory(cluster, figures, when, peer=None):
     for role, nodes, goal in (("host", [ANNOUNCER], 1), ("control", CONTROLS, 4),
@@ -243,43 +243,43 @@ def memory(cluster, figures, when, peer=None):
 
 
 def traffic(cluster, serf, figures):
-    """What each role sends, beside an agent of serf."""
+    """Adds the idle traffic of each role, compared with a Serf agent."""
     pids = {node: process.pid for node, process in cluster.processes.items()}
     rates = bytes_by_pid([*pids.values(), *serf.pids()], IDLE_SECONDS)
     peer = sum(rates[pid] for pid in serf.pids()) / len(serf.pids())
     for role, nodes in (("host", [ANNOUNCER]), ("dns", SERVERS), ("control", CONTROLS)):
         rate = sum(rates[pids[node]] for node in nodes) / len(nodes)
-        figures.add(f"sent when idle, {role} (with headers from IP up)", rate, "B/s", None, "serf",
+        figures.add(f"idle traffic, {role}", rate, "B/s", None, "serf",
                     peer)
-    figures.add("sent when idle, by nginx's node and by what has ended since", rates[None], "B/s")
+    figures.add("idle traffic, nginx node and closed connections", rates[None], "B/s")
 
 
 def idle(cluster, figures, own_network):
-    """Nothing is asked and nothing changes. Returns the serf agents, for the crashes."""
+    """Measures the cluster without requests or changes. Returns the Serf agents, which `crashes` reuses."""
     progress("idle")
     serf = peer_serf.Serf(5)
     time.sleep(10)
-    memory(cluster, figures, "idle", worst_mib(serf.pids()))
+    memory(cluster, figures, "when idle", worst_mib(serf.pids()))
     if own_network:
         traffic(cluster, serf, figures)
     return serf
 
 
 def idle_afterwards(cluster, figures):
-    progress("idle afterwards")
+    progress("idle after the workload")
     cluster.start_backend(CHECKER)
     cluster.start(CHECKER)
-    until("its check has passed", lambda: cluster.dns("dns-1") == cluster.addresses(CHECKER))
+    until("the health check has passed", lambda: cluster.dns("dns-1") == cluster.addresses(CHECKER))
     time.sleep(5)
-    memory(cluster, figures, "idle after all that")
+    memory(cluster, figures, "after the workload")
 
 
-# ---- all of it ----
+# ---- main ----
 
 def measure(cluster, figures, options):
     serf = None
     try:
-        progress("a cluster: 3 control nodes, 2 dns nodes, nginx, 2 hosts")
+        progress("starting 3 control nodes, 2 DNS nodes, nginx and 2 hosts")
         cluster.bring_up()
         serf = idle(cluster, figures, options.own_network)
         progress(f"{options.changes} changes")
@@ -294,12 +294,12 @@ def measure(cluster, figures, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="bench propagate", description=__doc__)
-    parser.add_argument("--json", metavar="FILE", help="also write the rows there")
-    parser.add_argument("--changes", type=int, default=1000)
-    parser.add_argument("--rounds", type=int, default=10, help="of every kind of crash")
-    parser.add_argument("--build", default="build", help="where bin, modules and nginx are")
+    parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
+    parser.add_argument("--changes", type=int, default=1000, help="number of registrations to measure")
+    parser.add_argument("--rounds", type=int, default=10, help="number of rounds for each kind of failure")
+    parser.add_argument("--build", default="build", help="build directory")
     parser.add_argument("--own-network", action="store_true",
-                        help="nothing else uses this loopback, and we are root: count what is sent")
+                        help="also measure traffic; requires root and a dedicated network namespace")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     figures = Figures()
@@ -308,17 +308,18 @@ def main():
     try:
         measure(cluster, figures, options)
     except (Failed, Refused, OSError) as failed:
-        print(f"bench propagate: could not measure: {failed}", file=sys.stderr)
+        print(f"bench propagate: measurement failed: {failed}", file=sys.stderr)
         return 1
     finally:
         cluster.stop()
     print(figures.table())
     print(f"""
-{os.cpu_count()} processors, {busy:.0f}% busy before this began. All nodes, nginx, serf and the client that
-asks are on this machine and this loopback. A change is timed from before its command is sent to the
-end of the first answer that shows it (DNS: SRV over UDP; nginx: a proxied request), each server asked
-in turn without a pause, one change at a time. A killed host's ports refuse at once; a silent one is a
-stopped process. serf: 5 agents with their default configuration, killed to `failed` at the other 4.""")
+{os.cpu_count()} CPUs, {busy:.0f}% busy before the run. All nodes, nginx, Serf and the client run on this machine and use loopback.
+Changes are made one at a time. Each is timed from sending the command to the first response that reflects it
+(DNS: an SRV query over UDP; nginx: a proxied request). The client polls the servers in turn, without pausing.
+A crash is SIGKILL, after which the kernel rejects packets. A hang is SIGSTOP, after which packets get no response.
+Traffic is the bytes sent per node, including the IP, UDP and TCP headers.
+Serf runs 5 agents with the default configuration, timed from SIGKILL until the other 4 agents report the failure.""")
     if options.json:
         figures.write(options.json)
     return 0

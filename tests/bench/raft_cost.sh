@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 program=build/tests/bench/raft_cost
-printf '%-12s %s\n' "in flight" "instructions per entry, three nodes together"
+printf '%-12s %s\n' "in flight" "instructions per entry, total of three nodes"
 for inflight in 1 8 64 256; do
     few=$(tests/bench/instructions "$program" 500 "$inflight")
     many=$(tests/bench/instructions "$program" 2500 "$inflight")

@@ -23,8 +23,8 @@ static const struct hm_conf_key keys[] = {{.name = "members",
                                            .required = true,
                                            .min = 1,
                                            .max = 1000000,
-                                           .help = "so many make the cluster whole"}};
-static const struct hm_conf_schema schema = {keys, 1, "Says what the node learns."};
+                                           .help = "expected number of members"}};
+static const struct hm_conf_schema schema = {keys, 1, "Prints membership changes and events."};
 
 /* Prints a line with a single write, so that it does not interleave with log lines. */
 __attribute__((format(printf, 1, 2))) static void tell(const char *format, ...)
@@ -46,7 +46,7 @@ static enum hm_status init(struct hm_module_ctx *ctx, const struct hm_conf_node 
     struct reporter *reporter = hm_module_state(ctx);
     (void)root;
     if (!section || !hm_conf_is_set(section, "members")) {
-        hm_buf_printf(error, "role reporter wants to know how many there are to be");
+        hm_buf_printf(error, "role reporter requires the setting reporter.members");
         return HM_BAD_CONFIG;
     }
     reporter->members = (uint64_t)hm_conf_integer(section, "members");

@@ -13,7 +13,7 @@ SO_RCVBUFFORCE = 33
 
 
 def ports_of(pid):
-    """The (address, port) of the process's IPv4 sockets."""
+    """Returns the (address, port) pairs of the process's IPv4 sockets."""
     links = (os.readlink(link.path) for link in os.scandir(f"/proc/{pid}/fd"))
     inodes = {link[len("socket:["):-1] for link in links if link.startswith("socket:[")}
     found = set()
@@ -29,7 +29,7 @@ def ports_of(pid):
 
 
 class Wire:
-    """Everything that arrives over loopback from now on, in IPv4."""
+    """Captures all IPv4 packets that arrive on the loopback interface."""
 
     def __init__(self, buffer_bytes=4 << 20):
         self.socket = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_IP))
@@ -37,8 +37,8 @@ class Wire:
         self.socket.bind(("lo", ETH_P_IP))
 
     def next(self, seconds):
-        """One packet: its sender (address, port) and its bytes with IP, UDP and TCP headers; None
-        when none comes in time."""
+        """Returns the sender (address, port) and the size of the next packet, including the IP and UDP or TCP
+        headers. Returns None on timeout."""
         self.socket.settimeout(seconds)
         while True:
             try:
@@ -53,7 +53,7 @@ class Wire:
                 return (socket.inet_ntoa(header[12:16]), port), size
 
     def queued(self):
-        """What has come and was not taken yet."""
+        """Yields the packets that are already in the receive buffer."""
         while packet := self.next(0):
             yield packet
 
@@ -62,7 +62,7 @@ class Wire:
 
 
 def capture(seconds):
-    """(address, port) of the sender -> bytes; and the seconds."""
+    """Returns the bytes sent by each (address, port), and the duration of the capture in seconds."""
     sent = collections.Counter()
     wire = Wire()
     start = time.monotonic()
@@ -74,7 +74,8 @@ def capture(seconds):
 
 
 def bytes_by_pid(pids, seconds):
-    """pid -> bytes a second. None: what none of them owns any more, such as closed connections."""
+    """Returns the bytes per second sent by each pid. The key None collects all other traffic, for example from
+    other processes and closed connections."""
     owners = {port: pid for pid in pids for port in ports_of(pid)}
     sent, took = capture(seconds)
     owners.update((port, pid) for pid in pids for port in ports_of(pid))

@@ -11,10 +11,10 @@ import tempfile
 import time
 
 
-parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--json", metavar="FILE")
-parser.add_argument("--rounds", type=int, default=3)
-parser.add_argument("--build", default="build")
+parser = argparse.ArgumentParser(prog="bench federation", description=__doc__)
+parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
+parser.add_argument("--rounds", type=int, default=3, help="number of rounds")
+parser.add_argument("--build", default="build", help="build directory")
 options = parser.parse_args()
 os.environ["HIVEMIND_BUILD"] = options.build
 
@@ -27,7 +27,7 @@ from test_federation import says, site, three
 
 @contextlib.contextmanager
 def web_server(place):
-    """Its process."""
+    """Runs a web server in the network namespace `place`, and yields its process."""
     with tempfile.TemporaryDirectory(prefix="hm-web-") as empty:
         web = subprocess.Popen([*place.inside, sys.executable, "-m", "http.server", "80", "-d", empty],
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -37,17 +37,17 @@ def web_server(place):
 
 
 def time_answer(server, name, address, web):
-    """Ends the service, and returns how long it takes until the name leads to this address."""
+    """Kills the web server, and returns the seconds until `name` resolves to `address`."""
     start = time.monotonic()
     web.kill()
     wanted = bytes(map(int, address.split(".")))
-    until(f"{name} leads to {address}", lambda: wanted in [data for _, _, data in (
+    until(f"{name} resolves to {address}", lambda: wanted in [data for _, _, data in (
         dnsquery.ask(server, name, dnsquery.A) or (0, []))[1]], 300)
     return time.monotonic() - start
 
 
 def measure_name():
-    """Seconds until the name leads elsewhere, and until a third data centre is in the federation."""
+    """Returns the longest DNS failover time and the longest time to add a third data center, in seconds."""
     text = ("dns: {listen: ['0.0.0.0:5353'], zones: [{name: example}]}\n"
             "services: [{name: web, port: 80, check: {http: /, interval: 250ms, fall: 1, rise: 1}}]\n")
     worst = [0, 0]
@@ -55,18 +55,18 @@ def measure_name():
         with three(1, [text] * 3, roles="control, dc, dns, host") as dcs, contextlib.ExitStack() as stack:
             subprocess.run(["ip", "address", "add", "10.9.0.254/24", "dev", "bridge0"], check=True)
             webs = [stack.enter_context(web_server(dc.places[0])) for dc in dcs]
-            until("all have their state", lambda: all("dc-0" in dc.rows() for dc in dcs))
+            until("all data centers are initialized", lambda: all("dc-0" in dc.rows() for dc in dcs))
             says(dcs[0].dc("add", site("sto", dcs[1]), "--as", "ber"), "list version 2")
             start = time.monotonic()
             says(dcs[0].dc("add", site("dc-1", dcs[2])), "list version 3")
             added = time.monotonic() - start
             for number, dc in enumerate(dcs, 1):
-                until("it is a member", lambda dc=dc: len(dc.rows()) == 3)
+                until("the data center has joined", lambda dc=dc: len(dc.rows()) == 3)
                 says(dc.dc("gip", "add", "shop.example", "--service", "web", "--address", f"203.0.113.{number}"), "is a GIP")
-            until("all offer it", lambda: dcs[0].dc("list").stdout.count(" 1  ") == 3)
+            until("all data centers offer the service", lambda: dcs[0].dc("list").stdout.count(" 1  ") == 3)
             server = dcs[0].places[0].address, 5353
             worst = [max(pair) for pair in zip(worst, (time_answer(server, "shop.example", "203.0.113.2", webs[0]), added))]
-            print(f"-- name, dc add: {worst}", file=sys.stderr, flush=True)
+            print(f"-- max so far: failover {worst[0]:.2f} s, dc add {worst[1]:.2f} s", file=sys.stderr, flush=True)
     return worst
 
 
@@ -82,25 +82,25 @@ def measure_gdnsd():
             "@ SOA ns1 hostmaster 1 7200 1800 259200 900\n@ NS ns1\nns1 A 10.9.0.254\nshop 5 DYNA simplefo!shop\n")
         (folder / "config").write_text(
             f"options => {{ listen => [127.0.0.1:5353], run_dir => {folder}, state_dir => {folder} }}\n"
-            # The fastest that it takes.
+            # These are the shortest intervals that gdnsd accepts.
             "service_types => { web => { plugin => http_status, port => 80, url_path => /, interval => 2, timeout => 1, "
             "up_thresh => 1, ok_thresh => 1, down_thresh => 1 } }\n"
             "plugins => { simplefo => { shop => { service_types => web, primary => 10.9.0.1, secondary => 10.9.0.2 } } }\n")
         server = subprocess.Popen(["gdnsd", "-c", folder, "start"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         stack.callback(server.wait)
         stack.callback(server.kill)
-        until("it answers", lambda: (dnsquery.ask(("127.0.0.1", 5353), "shop.example", dnsquery.A) or (0, []))[1])
+        until("gdnsd responds", lambda: (dnsquery.ask(("127.0.0.1", 5353), "shop.example", dnsquery.A) or (0, []))[1])
         return time_answer(("127.0.0.1", 5353), "shop.example", "10.9.0.2", webs[0])
 
 
 def main():
     barred = places.enter()
     if barred:
-        sys.exit(f"federation.py: namespaces are not permitted here ({barred})")
+        sys.exit(f"bench federation: cannot create network namespaces ({barred}); run the benchmark as root")
     figures = Figures()
     name, added = measure_name()
-    figures.add("a service ends in one data centre: until its name leads to another", name, "s", 0.5, "gdnsd", measure_gdnsd())
-    figures.add("`dc add`, a third data centre", added, "s", 1)
+    figures.add("service crash to DNS failover to another data center, max", name, "s", 0.5, "gdnsd", measure_gdnsd())
+    figures.add("`dc add` of a third data center, max", added, "s", 1)
     print(figures.table())
     if options.json:
         figures.write(options.json)

@@ -1,5 +1,5 @@
-"""Measures the HTTP API of a node: requests compared with nginx, events to clients, many idle event streams,
-and metrics of many services. Everything runs on this machine, including the clients."""
+"""Measures the HTTP API of a node: the request rate compared with nginx, event delivery, the cost of idle event
+streams, and metrics scrapes with many services. The nodes and the clients all run on this machine."""
 
 import argparse
 import contextlib
@@ -44,7 +44,7 @@ def progress(text):
 
 
 class Bench:
-    """A control node, a host, and a host with the API. All of them serve something."""
+    """A control node with the http role, a host without the role, and a host with the role and one service."""
 
     def __init__(self, cluster):
         self.cluster = cluster
@@ -54,7 +54,7 @@ class Bench:
         self.host = self.start("host", ports[0], "host")
         self.node = self.start("web-1", ports[1], "host, http", f"http: {{listen: '127.0.0.1:{self.api}'}}\n"
                                "services: [{name: web, port: 8080}]\n")
-        until("the service is known", lambda: Api(self.api).get("/services/web"))
+        until("the service is registered", lambda: Api(self.api).get("/services/web"))
 
     def start(self, title, port, roles, text=""):
         if title != "control":
@@ -67,7 +67,7 @@ class Bench:
 # ---- requests ----
 
 def load(url, pid, seconds):
-    """Of 32 connections that are kept: (requests a second, requests for a second of the server's CPU time)."""
+    """Runs wrk with 32 keep-alive connections. Returns the requests per second and per second of server CPU time."""
     before = cpu_seconds([pid])
     said = subprocess.run(["wrk", "-t1", "-c32", f"-d{seconds}s", url], check=True, capture_output=True, text=True).stdout
     spent = cpu_seconds([pid]) - before
@@ -85,7 +85,7 @@ def requests(bench, figures, seconds):
     nginx = subprocess.Popen(["nginx", "-p", directory, "-c", directory / "nginx.conf"], stderr=subprocess.DEVNULL,
                              env={**os.environ, "PATH": os.environ["PATH"] + ":/usr/sbin"})
     try:
-        until("nginx answers", lambda: is_there(port))
+        until("nginx accepts connections", lambda: is_there(port))
         own, peer = [], []
         for number in range(ROUNDS):
             progress(f"requests, round {number + 1} of {ROUNDS}")
@@ -94,8 +94,8 @@ def requests(bench, figures, seconds):
     finally:
         nginx.terminate()
         nginx.wait()
-    for what, at, times in (("GET /services/web, for each second of CPU time", 1, 0.5),
-                            ("GET /services/web, for each second that passes", 0, None)):
+    for what, at, times in (("GET /services/web, per CPU second", 1, 0.5),
+                            ("GET /services/web, per second", 0, None)):
         mine, theirs = (percentile([one[at] for one in rounds], 50) for rounds in (own, peer))
         figures.add(what, mine, "requests", peer="nginx, return 200", peer_value=theirs, times=times, more=True)
 
@@ -109,7 +109,7 @@ def is_there(port):
 # ---- events ----
 
 def events(bench, figures, what, count, goal=None):
-    """From before a command is sent until a client of another node has read the event."""
+    """Measures the time from sending `emit` until a client of another node has read the event."""
     control = Control(bench.control.socket)
     took = []
     with Stream(bench.api) as stream:
@@ -125,63 +125,63 @@ def events(bench, figures, what, count, goal=None):
 
 
 def streams(bench, figures, count):
-    """They are idle, and then each of them gets each event."""
+    """Measures the cost of `count` idle event streams, and then of delivering events to all of them."""
     pid = bench.node.process.pid
     with contextlib.ExitStack() as stack:
         stack.enter_context(connect(bench.api, STREAM))
-        until("the first stream is there", lambda: bench.node.facts()["http.streams"] == "1")
+        until("the first stream is open", lambda: bench.node.facts()["http.streams"] == "1")
         before = memory_kib(pid)[0]
         for number in range(1, count + 1):
             stack.enter_context(connect(bench.api, STREAM))
-            if number % 500 == 0 or number == count:  # more at once than the kernel keeps would be dropped
-                until("the streams are there", lambda n=number: bench.node.facts()["http.streams"] == str(n + 1), 60)
-        figures.add(f"private memory of an idle event stream, of {count}", (memory_kib(pid)[0] - before) / count, "KiB", 8)
+            if number % 500 == 0 or number == count:  # larger batches would overflow the listen backlog
+                until("the streams are open", lambda n=number: bench.node.facts()["http.streams"] == str(n + 1), 60)
+        figures.add(f"private memory per idle event stream ({count} streams)", (memory_kib(pid)[0] - before) / count, "KiB", 8)
         start, spent = time.monotonic(), cpu_seconds([pid])
-        time.sleep(10)  # two beats
+        time.sleep(10)  # two heartbeat intervals
         spent = (cpu_seconds([pid]) - spent) / (time.monotonic() - start)
-        figures.add(f"CPU time of a node with {count} idle event streams", 100 * spent, "% of a core")
+        figures.add(f"CPU usage with {count} idle event streams", 100 * spent, "% of a core")
         spent = cpu_seconds([pid])
-        events(bench, figures, f"event to a client beside {count} others", EVENTS_TO_ALL)
-        figures.add("CPU time of sending an event to a client", 1e6 * (cpu_seconds([pid]) - spent) / (EVENTS_TO_ALL + WARM_UP) / count, "us")
+        events(bench, figures, f"event delivery with {count} other streams", EVENTS_TO_ALL)
+        figures.add("CPU time per event and stream", 1e6 * (cpu_seconds([pid]) - spent) / (EVENTS_TO_ALL + WARM_UP) / count, "us")
 
 
 # ---- metrics ----
 
 def metrics(bench, figures, count):
-    """Hosts announce services, and a control node, which knows all of them, is scraped."""
+    """Registers `count` services on several hosts, and scrapes the metrics of the control node."""
     port = iter(system.free_ports(count // SERVICES_OF_HOST))
     for first in range(0, count, SERVICES_OF_HOST):
         services = "".join(f"  - {{name: web-{i}, port: 80}}\n" for i in range(first, first + SERVICES_OF_HOST))
         bench.start(f"many-{first}", next(port), "host", f"services:\n{services}")
     api, pid = Api(bench.control_api), bench.control.process.pid
-    until("all services are known", lambda: f'hivemind_services{{state="up"}} {count + 1}\n' in api.get("/metrics"), 60)
-    figures.add(f"private memory with role http and {count} services", memory_kib(pid)[0] / 1024, "MiB")
+    until("all services are registered", lambda: f'hivemind_services{{state="up"}} {count + 1}\n' in api.get("/metrics"), 60)
+    figures.add(f"private memory of the control node with {count} services", memory_kib(pid)[0] / 1024, "MiB")
     took, spent, of_all = [], cpu_of_node(pid), cpu_seconds([pid])
     for _ in range(SCRAPES):
         start = time.monotonic()
         api.get("/metrics")
         took.append(1000 * (time.monotonic() - start))
     figures.add_percentiles(f"scrape of /metrics with {count} services", took, "ms", 50)
-    figures.add("CPU time of a scrape", 1000 * (cpu_seconds([pid]) - of_all) / SCRAPES, "ms")
-    figures.add("a scrape keeps the thread that answers probes for", 1000 * (cpu_of_node(pid) - spent) / SCRAPES, "ms", 10)
+    figures.add("CPU time per scrape", 1000 * (cpu_seconds([pid]) - of_all) / SCRAPES, "ms")
+    figures.add("CPU time per scrape, main thread only", 1000 * (cpu_of_node(pid) - spent) / SCRAPES, "ms", 10)
     suspected = sum(node.log.read_text().count('msg="suspect" name=control') for node in bench.cluster.nodes.values())
-    figures.add("times that the scraped node was suspected", suspected, "", 0)
+    figures.add("failure suspicions of the scraped node", suspected, "", 0)
 
 
 def cpu_of_node(pid):
-    """Of the thread that has the cluster, which is the first."""
+    """Returns the CPU seconds of the main thread, which runs the cluster protocols."""
     with open(f"/proc/{pid}/task/{pid}/schedstat", encoding="ascii") as file:
         return int(file.read().split()[0]) / 1e9
 
 
-# ---- all of it ----
+# ---- main ----
 
 def measure(bench, figures, options):
     without, having = (memory_kib(node.process.pid)[0] / 1024 for node in (bench.host, bench.node))
-    figures.add("private memory of role http", having - without, "MiB", 3)
+    figures.add("additional private memory of the http role", having - without, "MiB", 3)
     requests(bench, figures, options.seconds)
     progress("events")
-    events(bench, figures, "event to a client of an event stream", EVENTS, 250)
+    events(bench, figures, "event delivery to an event stream", EVENTS, 250)
     progress(f"{options.streams} event streams")
     streams(bench, figures, options.streams)
     progress(f"{options.services} services")
@@ -190,34 +190,34 @@ def measure(bench, figures, options):
 
 def main():
     parser = argparse.ArgumentParser(prog="bench http", description=__doc__)
-    parser.add_argument("--json", metavar="FILE", help="also write the rows there")
-    parser.add_argument("--seconds", type=int, default=5, help="of each round of requests")
-    parser.add_argument("--streams", type=int, default=10000, help="that are idle")
-    parser.add_argument("--services", type=int, default=10000, help=f"a multiple of {SERVICES_OF_HOST}")
-    parser.add_argument("--build", default="build", help="where bin and modules are")
+    parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
+    parser.add_argument("--seconds", type=int, default=5, help="duration of each round of requests")
+    parser.add_argument("--streams", type=int, default=10000, help="number of idle event streams")
+    parser.add_argument("--services", type=int, default=10000, help=f"number of services, a multiple of {SERVICES_OF_HOST}")
+    parser.add_argument("--build", default="build", help="build directory")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     system.HIVEMIND = pathlib.Path(options.build).resolve() / "bin" / "hivemind"
     allow_descriptors()
     most = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     if most < 2 * options.streams:
-        print(f"bench http: {options.streams} streams take twice as many open files, and the limit is {most} (ulimit -Hn): "
-              "raise it, or give --streams", file=sys.stderr)
+        print(f"bench http: cannot open {options.streams} streams: each needs two file descriptors, and the limit is {most}. "
+              "Raise the limit (ulimit -Hn), or lower --streams.", file=sys.stderr)
         return 2
     figures, busy = Figures(), busy_percent()
     try:
         with system.Cluster() as cluster:
             measure(Bench(cluster), figures, options)
     except (AssertionError, Refused, OSError, subprocess.SubprocessError) as failed:
-        print(f"bench http: could not measure: {failed}", file=sys.stderr)
+        print(f"bench http: measurement failed: {failed}", file=sys.stderr)
         return 1
     print(figures.table())
     print(f"""
-{os.cpu_count()} processors, {busy:.0f}% busy before this began. The node, nginx and the clients are on this machine and this loopback.
-"CPU time" is what the server's process used, in user and kernel mode, however busy the machine is: what it does in a second of it
-is what it can do on one core. All other times passed on the clock, and hold the client's, and what others did on the machine.
-Requests: wrk, 32 connections that are kept, median of {ROUNDS} rounds that alternate; nginx returns the same bytes. Events: from
-before `emit` is sent to a control node, so with the commit, until the client of another node has read it.""")
+{os.cpu_count()} CPUs, {busy:.0f}% busy before the run. The nodes, nginx and the clients run on this machine and use loopback.
+CPU time is the user and system time of the server process, so the rate per CPU second estimates the capacity of one core.
+All other times are wall-clock times, which include the client and any other load on the machine.
+Requests: wrk with 32 keep-alive connections, median of {ROUNDS} alternating rounds. nginx returns the same response body.
+Events: timed from sending `emit` to a control node until a client of another node has read the event, including the commit.""")
     if options.json:
         figures.write(options.json)
     return 0

@@ -112,7 +112,7 @@ int main(int argc, char **argv)
     }
     HM_ASSERT(bench.answered == count);
     size_t after = mallinfo2().uordblks;
-    printf("%llu names, %.1f bytes of the heap each\n", (unsigned long long)count,
+    printf("%llu names, %.1f heap bytes per name\n", (unsigned long long)count,
            (double)(after - before) / (double)count);
     hm_node_free(bench.node);
     hm_buf_fini(&error);

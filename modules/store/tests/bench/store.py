@@ -27,13 +27,13 @@ from peer_etcd import Etcd
 from peer_redis import Redis
 from processes import busy_percent, memory_kib
 
-# measure: clients, goals, in times of Redis'
-MEASURES = {"a write on 2 of 3 disks, 1 writer": (1, {"p50": 1.0}), "64 writers": (64, {"rate": 1.0})}
+# Workload: (clients, goals). Goals are multiples of Redis's result.
+MEASURES = {"1 writer": (1, {"p50": 1.0}), "64 writers": (64, {"rate": 1.0})}
 VALUE_BYTES = 200
 FOLLOWED = 200
 CHANGES = 10000
 PARTITIONS = 3
-CUT_S = 8  # how long each one lasts at least
+CUT_S = 8  # minimum duration of each partition
 FOLLOWERS = 1000
 
 
@@ -52,7 +52,7 @@ class Hivemind:
     def bring_up(self):
         self.nodes = store.three(self.cluster, http=self.ports)
         store.run(self.nodes[0], "create", "bench")
-        until("it takes writes", lambda: "saved on" in self.nodes[0].ask("store set", "bench", "a", "x=1").stdout)
+        until("the dataset accepts writes", lambda: "saved on" in self.nodes[0].ask("store set", "bench", "a", "x=1").stdout)
 
     def targets(self, _):
         return [self.nodes[0].socket]
@@ -69,7 +69,8 @@ def load(side, clients, seconds, run):
                           stdout=subprocess.PIPE, text=True, check=False)
     found = json.loads(done.stdout) if done.returncode == 0 else {}
     if not found or found["failures"]:
-        raise Failed(f"{side.name}: {found.get('failures')} answers were failures")
+        raise Failed(f"{side.name}: the load generator failed (exit status {done.returncode}, "
+                     f"failed requests: {found.get('failures', 'unknown')})")
     return found
 
 
@@ -90,7 +91,7 @@ def writes(sides, figures, options):
 
 
 def follow(side, figures):
-    """From a write at one replica to a follower at another one."""
+    """Measures the time from a write on one replica until a watcher on another replica receives the write."""
     stream, took = store.Stream(side.ports[1], "/bench?prefix=followed"), []
     while stream.next() != "live":
         pass
@@ -102,11 +103,11 @@ def follow(side, figures):
         took.append((time.monotonic() - start) * 1000)
     stream.answer.close()
     for percent, goal in ((50, 2), (99, 10)):
-        figures.add(f"a write to a follower at another replica, p{percent}", percentile(took, percent), "ms", goal)
+        figures.add(f"write to watcher on another replica, p{percent}", percentile(took, percent), "ms", goal)
 
 
 def has(node, key):
-    """Reads the node's file, as a command for each look would keep the processors busy."""
+    """Looks up a key in the node's database file. Polling with a command would use too much CPU time."""
     file, = (node.data / "store").glob("*.db")
     with contextlib.closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as db:
         return db.execute("SELECT 1 FROM kept WHERE key = ?", (key,)).fetchone()
@@ -119,7 +120,7 @@ def partition(figures):
         stack.callback(net.close)
         nodes, took = store.three(cluster, net), []
         store.run(nodes[0], "create", "blog")
-        until("all have it", lambda: "of 3" in nodes[0].ask("store set", "blog", "a", "x=1").stdout
+        until("all replicas have the dataset", lambda: "of 3" in nodes[0].ask("store set", "blog", "a", "x=1").stdout
               and all(store.row(node, "a") for node in nodes))
         for number in range(PARTITIONS):
             progress(f"partition {number + 1} of {PARTITIONS}")
@@ -131,19 +132,19 @@ def partition(figures):
                 subprocess.run([*node.inside, HIVEMIND, "store", "import", "blog", "--socket", node.socket], input=lines,
                                text=True, env=ENVIRONMENT, check=True, stdout=subprocess.DEVNULL)
             last = [f"{node.name}-{number}-{CHANGES - 1}" for node in (nodes[0], nodes[2])]
-            until("the time is over", lambda end=end: time.monotonic() > end)
+            until("the partition time has passed", lambda end=end: time.monotonic() > end)
             net.heal()
             start = time.monotonic()
-            until("all are equal", lambda last=last: all(has(node, key) for node in nodes for key in last))
+            until("all replicas have the last writes", lambda last=last: all(has(node, key) for node in nodes for key in last))
             took.append(time.monotonic() - start)
-            until("they are", lambda: len({tuple(store.exported(node)) for node in nodes}) == 1)
-        figures.add(f"{CHANGES} changes on each side of a partition: equal after healing", percentile(took, 50), "s", 1)
+            until("all replicas are identical", lambda: len({tuple(store.exported(node)) for node in nodes}) == 1)
+        figures.add(f"convergence after a partition, {CHANGES} changes per side", percentile(took, 50), "s", 1)
 
 
 def delay(figures):
     done = subprocess.run([BUILD / "tests" / "bench" / "store_delay"], stdout=subprocess.PIPE, check=True)
     for percent, goal in (("p50", None), ("p99", 0.5)):
-        figures.add(f"delay of 15 replicas, links of 100 ms that lose 1 %, simulated, {percent}",
+        figures.add(f"simulated delay, 15 replicas, 100 ms links, 1% loss, {percent}",
                     json.loads(done.stdout)[percent] / 1000, "s", goal)
 
 
@@ -156,26 +157,25 @@ def memory(side, figures, fresh, rows):
         for i in range(rows):
             importer.stdin.write(f'{{"put": "row-{i}", "row": {{"i": {i}}}}}\n')
     full = memory_kib(node.process.pid)[0]
-    figures.add("private memory of a node with an idle role store", fresh / 1024, "MiB", 3)
-    figures.add("the same after the writes above", grown / 1024, "MiB")
-    figures.add(f"the same with {rows} rows", full / 1024, "MiB", 16)
+    figures.add("private memory of an idle store node", fresh / 1024, "MiB", 3)
+    figures.add("private memory after the write workloads", grown / 1024, "MiB")
+    figures.add(f"private memory with {rows} rows", full / 1024, "MiB", 16)
     streams = []
-    for count in (1, FOLLOWERS):  # the first one brings what all share
+    for count in (1, FOLLOWERS):  # the first stream allocates the state that all streams share
         streams += [store.Stream(side.ports[2], "/bench?prefix=none") for _ in range(count)]
         assert all(stream.next() == "live" for stream in streams[-count:])
         full, before = memory_kib(node.process.pid)[0], full
-    figures.add("and for each idle follower", (full - before) / FOLLOWERS, "KiB", 8)
+    figures.add("private memory per idle watcher", (full - before) / FOLLOWERS, "KiB", 8)
 
 
 def main():
     parser = argparse.ArgumentParser(prog="bench store", description=__doc__)
-    parser.add_argument("--json", metavar="FILE", help="also write the rows there")
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=float, default=2, help="that count, of each load")
-    parser.add_argument("--rows", type=int, default=1000000, help="whose memory is measured")
-    parser.add_argument("--redis", metavar="PROGRAM", help="a redis-server of 7.2 or later, which is measured as well, with "
-                        "writes on two disks; one writer alone hears of that once a second")
-    parser.add_argument("--build", default="build", help="where programs are; data goes below it")
+    parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
+    parser.add_argument("--rounds", type=int, default=3, help="number of rounds")
+    parser.add_argument("--seconds", type=float, default=2, help="measured duration of each workload")
+    parser.add_argument("--rows", type=int, default=1000000, help="number of rows for the memory measurement")
+    parser.add_argument("--redis", metavar="PROGRAM", help="also measure this redis-server (7.2 or later), waiting until "
+                        "each write is on two disks; Redis confirms this to a single writer only once per second")
     options = parser.parse_args()
     places.enter()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
@@ -198,15 +198,16 @@ def main():
         partition(figures)
         delay(figures)
     except (Failed, OSError, AssertionError, subprocess.SubprocessError) as failed:
-        print(f"bench store: could not measure: {failed}", file=sys.stderr)
+        print(f"bench store: measurement failed: {failed}", file=sys.stderr)
         return 1
     finally:
         shutil.rmtree(tempfile.tempdir, ignore_errors=True)
     print(figures.table())
     print(f"""
-{os.cpu_count()} processors, {busy:.0f}% busy before this began. Values of {VALUE_BYTES} bytes; each client waits for its answer before it asks
-again. Redis: SET, then WAIT for one replica, with `appendfsync always` on all three; a replica answers when it has the write in
-memory, ours when it is on its disk. etcd: default configuration, two of three have it on disk.""")
+{os.cpu_count()} CPUs, {busy:.0f}% busy before the run. Values are {VALUE_BYTES} bytes. Each client has one request in flight.
+Hivemind and etcd (default configuration) acknowledge a write when two of three nodes have it on disk.
+Redis runs SET and then WAIT for one replica, with `appendfsync always` on all three processes. A Redis replica
+acknowledges a write as soon as it has the write in memory.""")
     if options.json:
         figures.write(options.json)
     return 0

@@ -12,10 +12,10 @@ import tempfile
 import time
 
 
-parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--json", metavar="FILE")
-parser.add_argument("--rounds", type=int, default=3)
-parser.add_argument("--build", default="build")
+parser = argparse.ArgumentParser(prog="bench vip", description=__doc__)
+parser.add_argument("--json", metavar="FILE", help="also write the results to this file")
+parser.add_argument("--rounds", type=int, default=3, help="number of rounds")
+parser.add_argument("--build", default="build", help="build directory")
 options = parser.parse_args()
 os.environ["HIVEMIND_BUILD"] = options.build
 
@@ -24,7 +24,7 @@ from cluster import Cluster, until
 from figures import Figures
 from test_vip import VIP, Observer, begin, holder
 
-WATCH_S = 8  # after each accident
+WATCH_S = 8  # observation time after each failure
 
 
 class Hivemind:
@@ -50,8 +50,8 @@ class Hivemind:
     def heal(self, node):
         if not node.alive():
             node.start()
-        until("all are well", lambda: all(host.is_healthy() for host in self.hosts))
-        until("all are in", lambda: len(node.members()) == 4)
+        until("all hosts are healthy", lambda: all(host.is_healthy() for host in self.hosts))
+        until("all hosts have joined", lambda: len(node.members()) == 4)
 
 
 class Keepalived:
@@ -72,7 +72,7 @@ class Keepalived:
         def has_it(place):
             return VIP in subprocess.run([*place.inside, "ip", "address", "show", "eth0"], capture_output=True, text=True,
                                          check=True).stdout
-        return until("one has the address", lambda: next(filter(has_it, reversed(self.net.places)), None))
+        return until("a host holds the address", lambda: next(filter(has_it, reversed(self.net.places)), None))
 
     def place(self, place):
         return place
@@ -95,25 +95,26 @@ class Keepalived:
     def heal(self, place):
         if self.processes[place].poll() is not None:
             self.start(place)
-        time.sleep(WATCH_S)  # until the one with the highest priority has it again
+        time.sleep(WATCH_S)  # until the host with the highest priority holds the address again
 
 
 def link(side, node, state):
     subprocess.run(["ip", "link", "set", side.place(node).link, state], check=True)
 
 
-def watch(side, observer, node, accident):
-    """Seconds of silence, seconds with two holders, and moves, after an accident of the holder."""
+def watch(side, observer, node, inject_failure):
+    """Injects a failure at the holder. Returns the longest outage and the time with two holders, in seconds, and the
+    number of times that the responding host changed."""
     start = time.monotonic()
-    accident(node)
-    until("it was watched", lambda: time.monotonic() > start + WATCH_S)
+    inject_failure(node)
+    until("the observation time has passed", lambda: time.monotonic() > start + WATCH_S)
     silence, both = observer.since(start)
     answers = [mac for when, mac in observer.answers if when >= start]
     return silence, both, sum(a != b for a, b in zip(answers, answers[1:]))
 
 
 def measure(kind):
-    """{what: the worst of all rounds}"""
+    """Returns, for each kind of failure, the maximum of each result of `watch` over all rounds."""
     worst = {}
     with contextlib.ExitStack() as stack:
         side = kind(stack)
@@ -124,29 +125,30 @@ def measure(kind):
             side.stop(node)
             side.start(node)
         for _ in range(options.rounds):
-            for name, accident in (("killed", side.kill), ("silent", lambda node: link(side, node, "down")),
-                                   ("restarted", restart)):
+            for name, inject_failure in (("crash", side.kill), ("link down", lambda node: link(side, node, "down")),
+                                         ("restart", restart)):
                 node = side.holder()
-                found = watch(side, observer, node, accident)
+                found = watch(side, observer, node, inject_failure)
                 link(side, node, "up")
                 side.heal(node)
                 worst[name] = [max(pair) for pair in zip(found, worst.get(name, found))]
-                print(f"-- {kind.__name__}: {name} {found}", file=sys.stderr, flush=True)
+                print(f"-- {kind.__name__}, {name}: outage {found[0]:.2f} s, two holders {found[1]:.2f} s, "
+                      f"responder changes {found[2]}", file=sys.stderr, flush=True)
     return worst
 
 
 def main():
     barred = places.enter()
     if barred:
-        sys.exit(f"vip.py: namespaces are not permitted here ({barred})")
+        sys.exit(f"bench vip: cannot create network namespaces ({barred}); run the benchmark as root")
     ours, theirs = measure(Hivemind), measure(Keepalived)
     figures = Figures()
     for name, what, i, unit, goal in (
-            ("killed", "daemon killed: longest silence", 0, "s", 0.3),
-            ("killed", f"daemon killed: two machines have it, of {WATCH_S} s", 1, "s", 4),
-            ("silent", "machine silent: longest silence", 0, "s", 1.4),
-            ("restarted", "daemon restarted: longest silence", 0, "s", 0.1),
-            ("restarted", "daemon restarted: moves", 2, "", 0)):
+            ("crash", "daemon crash: longest outage", 0, "s", 0.3),
+            ("crash", f"daemon crash: time with two holders ({WATCH_S} s observed)", 1, "s", 4),
+            ("link down", "host unreachable: longest outage", 0, "s", 1.4),
+            ("restart", "daemon restart: longest outage", 0, "s", 0.1),
+            ("restart", "daemon restart: failovers", 2, "", 0)):
         figures.add(f"VIP, {what}", ours[name][i], unit, goal, "keepalived", theirs[name][i])
     print(figures.table())
     if options.json:
