@@ -6,6 +6,7 @@
 
 #include <dlfcn.h>
 #include <limits.h>
+#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -269,32 +270,34 @@ static const void *find_export(const struct hm_loader *loader, const char *name,
     return found;
 }
 
+/* Like find_export, for a struct whose first field is `uint32_t abi`. An unsupported ABI is an
+ * error. */
+static const void *find_versioned_export(const struct hm_loader *loader, const char *name,
+                                         const char *symbol, struct hm_buf *error)
+{
+    _Static_assert(offsetof(struct hm_commands, abi) == 0 && offsetof(struct hm_admin, abi) == 0,
+                  "the ABI is the first field");
+    const uint32_t *abi = find_export(loader, name, symbol, error);
+    if (abi && !hm_abi_is_supported(*abi)) {
+        hm_buf_printf(error,
+                      "%s of module %s has ABI %u, but this version of Hivemind supports %u to %u. "
+                      "Rebuild %s" SUFFIX " with .abi = HM_ABI",
+                      symbol, name, *abi, HM_ABI_OLDEST, HM_ABI, name);
+        return NULL;
+    }
+    return abi;
+}
+
 const struct hm_commands *hm_loader_commands(const struct hm_loader *loader, const char *name,
                                              struct hm_buf *error)
 {
-    const struct hm_commands *commands = find_export(loader, name, "hm_commands", error);
-    if (commands && !hm_abi_is_supported(commands->abi)) {
-        hm_buf_printf(error,
-                      "the commands of module %s have ABI %u, but this version of Hivemind "
-                      "supports %u to %u. Rebuild %s" SUFFIX " with .abi = HM_ABI",
-                      name, commands->abi, HM_ABI_OLDEST, HM_ABI, name);
-        commands = NULL;
-    }
-    return commands;
+    return find_versioned_export(loader, name, "hm_commands", error);
 }
 
 const struct hm_admin *hm_loader_admin(const struct hm_loader *loader, const char *name,
                                        struct hm_buf *error)
 {
-    const struct hm_admin *admin = find_export(loader, name, "hm_admin", error);
-    if (admin && !hm_abi_is_supported(admin->abi)) {
-        hm_buf_printf(error,
-                      "hm_admin of module %s has ABI %u, but this version of Hivemind supports %u "
-                      "to %u. Rebuild %s" SUFFIX " with .abi = HM_ABI",
-                      name, admin->abi, HM_ABI_OLDEST, HM_ABI, name);
-        admin = NULL;
-    }
-    return admin;
+    return find_versioned_export(loader, name, "hm_admin", error);
 }
 
 bool hm_loader_is_role(struct hm_loader *loader, const char *name)

@@ -350,6 +350,25 @@ def test_a_control_node_skips_invalid_control_sides():
         assert re.search("module skipped.*future.*ABI", log) and re.search("module skipped.*dotless.*ROLE.NAME", log), log
 
 
+def test_exports_with_an_unsupported_abi():
+    source = """#include <hivemind/admin.h>
+        #include <hivemind/command.h>
+        #include <hivemind/module.h>
+        static const char *const provided_roles[] = {"future", NULL};
+        const struct hm_module hm_module = {.abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = "future", .roles = provided_roles};
+        const struct hm_commands hm_commands = {.abi = 9999};
+        const struct hm_admin hm_admin = {.abi = 9998};"""
+    with Cluster() as cluster:
+        subprocess.run([*install(cluster.dir), "-x", "c", "-", "-o", cluster.dir / "future.so"], check=True, input=source, text=True)
+        environment = {"HIVEMIND_MODULES": str(cluster.dir)}
+        node = cluster.add("n1", free_ports(1)[0], "control, future", "control: {bootstrap: true}\n").start(environment)
+        until("the node is healthy", node.is_healthy)
+        done = hivemind("future", "list", env=environment)
+        assert done.returncode != 0 and "hm_commands of module future has ABI 9999" in done.stderr, done
+        done = hivemind("doctor", "-c", node.file, "--format", "json", env=environment)
+        assert "hm_admin of module future has ABI 9998" in done.stdout, done
+
+
 def test_no_libraries_of_other_roles_are_loaded():
     """A control node loads the control side of every module, but not the libraries that only the roles need."""
     needs("ptrace")
