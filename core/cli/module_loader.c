@@ -210,6 +210,12 @@ const struct hm_module *hm_loader_load(struct hm_loader *loader, const char *nam
     return module;
 }
 
+bool hm_loader_is_installed(const struct hm_loader *loader, const char *name)
+{
+    HM_LOCAL(hm_buf, path);
+    return find_builtin(name)->name || find_module(loader, name, &path);
+}
+
 bool hm_loader_can_load(const char *name, struct hm_buf *why)
 {
     HM_LOCAL(hm_loader, loader);
@@ -276,7 +282,7 @@ static const void *find_versioned_export(const struct hm_loader *loader, const c
                                          const char *symbol, struct hm_buf *error)
 {
     _Static_assert(offsetof(struct hm_commands, abi) == 0 && offsetof(struct hm_admin, abi) == 0,
-                  "the ABI is the first field");
+                   "the ABI is the first field");
     const uint32_t *abi = find_export(loader, name, symbol, error);
     if (abi && !hm_abi_is_supported(*abi)) {
         hm_buf_printf(error,

@@ -44,6 +44,9 @@ void hm_loader_add_defaults(struct hm_loader *loader);
  * cannot be used (`error` has the reason). */
 const struct hm_module *hm_loader_load(struct hm_loader *loader, const char *name,
                                        struct hm_buf *error);
+/* Returns true if the module NAME is built in or has a file in the search path. Loads nothing, so
+ * the search path may be untrusted. */
+bool hm_loader_is_installed(const struct hm_loader *loader, const char *name);
 /* Returns true if the module NAME and its libraries can be loaded. Otherwise `why` has a
  * message. */
 bool hm_loader_can_load(const char *name, struct hm_buf *why);

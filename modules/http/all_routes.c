@@ -34,6 +34,13 @@ static void add_search_paths(struct hm_loader *loader, const struct hm_conf_node
     hm_loader_add_defaults(loader);
 }
 
+bool hm_http_extension_is_installed(const struct hm_conf_node *root)
+{
+    HM_LOCAL(hm_loader, loader);
+    add_search_paths(&loader, root);
+    return hm_loader_is_installed(&loader, HM_HTTP_EXTENSION);
+}
+
 const struct hm_http_extension *hm_http_extension_load(const struct hm_conf_node *root,
                                                        struct hm_buf *why)
 {

@@ -3,6 +3,8 @@
 
 #include "modules/http/extension.h"
 
+/* Returns true if the extension's module is installed. Runs none of its code. */
+bool hm_http_extension_is_installed(const struct hm_conf_node *root);
 /* Loads the extension. Returns NULL, with the reason in `why`, if it is missing or unusable.
  * `root` is the node's configuration, or NULL. */
 const struct hm_http_extension *hm_http_extension_load(const struct hm_conf_node *root,

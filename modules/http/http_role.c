@@ -346,6 +346,18 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 
 /* ---- lifecycle ---- */
 
+static void on_check(const struct hm_conf_node *section, const struct hm_conf_node *root,
+                     struct hm_conf_errors *errors)
+{
+    hm_http_settings_check(section, root, errors);
+    if (section && hm_conf_flag(section, HM_HTTP_EXTENSION) &&
+        !hm_http_extension_is_installed(root)) {
+        hm_conf_error(errors, &hm_conf_get(section, HM_HTTP_EXTENSION)->origin,
+                      "cannot enable http." HM_HTTP_EXTENSION ": module " HM_HTTP_EXTENSION
+                      " is not installed. Install the module, or remove the setting");
+    }
+}
+
 static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                               const struct hm_conf_node *root, struct hm_buf *error)
 {
@@ -489,7 +501,7 @@ const struct hm_module hm_http_module = {
     .feeds = HM_FEEDS_STATE,
     .schema = &hm_http_schema,
     .state_size = sizeof(struct http),
-    .check = hm_http_settings_check,
+    .check = on_check,
     .init = on_init,
     .start = on_start,
     .reload = on_reload,
