@@ -34,6 +34,34 @@ static bool put_record(struct hm_dns_reply *reply, struct hm_bytes owner,
            (data.size == 0 || hm_dns_reply_put(reply, data.data, data.size));
 }
 
+/* Returns the reason why a record is invalid, or NULL. For a valid record, stores the owner name,
+ * and the target if the record is a CNAME. */
+static const char *find_fault(const struct hm_dns_backend_response *response,
+                              enum hm_dns_section section,
+                              const struct hm_dns_backend_record *record, struct hm_dns_name *owner,
+                              struct hm_dns_name *target)
+{
+    if (section < response->section || section > HM_DNS_SECTION_ADDITIONAL) {
+        return "a record's section is unknown or out of order";
+    }
+    if (!is_data_type(record->type)) {
+        return "a record's type is 0, OPT or a query type";
+    }
+    if (record->ttl_s > TTL_MAX) {
+        return "a record's TTL is above 2147483647";
+    }
+    if (record->data.size > UINT16_MAX) {
+        return "a record's data is longer than 65535 bytes";
+    }
+    if (!read_name(record->owner.size ? record->owner : response->lookup.name, owner)) {
+        return "a record's owner is not an uncompressed name in wire format";
+    }
+    if (record->type == HM_DNS_CNAME && !read_name(record->data, target)) {
+        return "a CNAME target is not an uncompressed name in wire format";
+    }
+    return NULL;
+}
+
 static bool add_record(struct hm_dns_lookup *lookup, enum hm_dns_section section,
                        const struct hm_dns_backend_record *record)
 {
@@ -41,13 +69,10 @@ static bool add_record(struct hm_dns_lookup *lookup, enum hm_dns_section section
     struct hm_dns_reply *reply = response->reply;
     struct hm_dns_name owner, target;
     bool is_alias = record->type == HM_DNS_CNAME;
-    bool is_in_order = section >= response->section && section <= HM_DNS_SECTION_ADDITIONAL;
-    bool has_valid_fields =
-        is_data_type(record->type) && record->ttl_s <= TTL_MAX && record->data.size <= UINT16_MAX;
-    bool has_valid_names = read_name(record->owner.size ? record->owner : lookup->name, &owner) &&
-                           (!is_alias || read_name(record->data, &target));
-    response->is_invalid |= !is_in_order || !has_valid_fields || !has_valid_names;
-    if (response->is_invalid || response->is_full) {
+    if (!response->fault) {
+        response->fault = find_fault(response, section, record, &owner, &target);
+    }
+    if (response->fault || response->is_full) {
         return false;
     }
     if (section == HM_DNS_SECTION_ADDITIONAL && response->section != section) {
@@ -90,7 +115,10 @@ enum hm_dns_lookup_result hm_dns_backend_response_end(struct hm_dns_backend_resp
 {
     struct hm_dns_reply *reply = response->reply;
     bool is_referral = result == HM_DNS_LOOKUP_REFERRAL;
-    if (response->is_invalid || result > HM_DNS_LOOKUP_FAILURE) {
+    if (result > HM_DNS_LOOKUP_FAILURE) {
+        response->fault = "the lookup hook returned an unknown result";
+    }
+    if (response->fault) {
         result = HM_DNS_LOOKUP_FAILURE;
     }
     if (result == HM_DNS_LOOKUP_PASS || result == HM_DNS_LOOKUP_PASS_TYPE ||

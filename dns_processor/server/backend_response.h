@@ -14,7 +14,7 @@ struct hm_dns_backend_response {
     enum hm_dns_section section;
     size_t additional_at; /* offset of the additional section, once `section` has reached it */
     bool is_full;         /* a record of `section` did not fit */
-    bool is_invalid;      /* a record was malformed or out of order */
+    const char *fault;    /* static text: why a record or the result is invalid; NULL: valid */
     /* Offset of the target if the only record is a CNAME at the looked-up name; otherwise 0. */
     size_t alias_target_at;
 };

@@ -105,7 +105,7 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
             hm_dns_filter_loader_report(placed->outside, &findings, errors);
         }
         hm_wipe(place.secret, sizeof place.secret);
-        filters->ticks = filters->ticks || placed->filter->tick;
+        filters->ticks = filters->ticks || placed->filter->tick || placed->filter->lookup;
         filters->count++;
     }
     if (HM_FIND(filters->items, filters->count, placed, placed->filter->lookup != NULL)) {
@@ -140,11 +140,18 @@ bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_
     return allowed;
 }
 
-void hm_dns_filters_tick(const struct hm_dns_filters *filters, struct hm_module_ctx *ctx)
+void hm_dns_filters_tick(struct hm_dns_filters *filters, struct hm_module_ctx *ctx)
 {
     for (size_t i = 0; filters && i < filters->count; i++) {
-        if (filters->items[i].filter->tick) {
-            filters->items[i].filter->tick(filters->items[i].state, ctx);
+        struct hm_dns_placed_filter *placed = &filters->items[i];
+        if (placed->filter->tick) {
+            placed->filter->tick(placed->state, ctx);
+        }
+        /* The line contains nothing from the query, so that the logger merges repetitions. */
+        const char *fault = atomic_exchange_explicit(&placed->fault, NULL, memory_order_relaxed);
+        if (fault) {
+            hm_module_log(ctx, HM_LOG_ERROR, "invalid response from DNS backend",
+                          "backend=%s rcode=SERVFAIL reason=\"%s\"", placed->filter->name, fault);
         }
     }
 }

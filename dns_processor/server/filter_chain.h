@@ -4,6 +4,8 @@
 
 #include <hivemind/dns.h>
 
+#include <stdatomic.h>
+
 /* Schema of an item of the list, with one key for each known filter. */
 extern const struct hm_conf_schema hm_dns_filters_schema;
 
@@ -12,6 +14,9 @@ struct hm_dns_placed_filter {
     void *state;
     /* Settings of a third-party filter; NULL for a built-in filter. */
     struct hm_dns_filter_loader *outside;
+    /* For a backend: the reason for its latest invalid response, as static text. Threads that
+     * answer store the reason, and hm_dns_filters_tick logs it and resets it to NULL. */
+    _Atomic(const char *) fault;
 };
 
 /* The result of hm_dns_filters_query if the backends must be called. A list with backends ends in
@@ -20,7 +25,7 @@ struct hm_dns_placed_filter {
 #define HM_DNS_USE_BACKENDS ((enum hm_dns_filter_action)(HM_DNS_DROP + 1))
 
 struct hm_dns_filters {
-    bool ticks; /* at least one filter has a `tick` hook */
+    bool ticks; /* at least one filter has a `tick` or `lookup` hook */
     size_t count;
     struct hm_dns_placed_filter items[];
 };
@@ -32,6 +37,15 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
                                           const struct hm_name *node, const struct hm_module_io *io,
                                           struct hm_conf_errors *errors);
 void hm_dns_filters_free(struct hm_dns_filters *filters);
+
+/* Records why a backend's response is invalid, for the next tick. `fault` must be static text. May
+ * be called in any thread; `fault` is the only field that changes while the list is in use. */
+static inline void hm_dns_filters_record_fault(const struct hm_dns_placed_filter *backend,
+                                               const char *fault)
+{
+    atomic_store_explicit(&((struct hm_dns_placed_filter *)backend)->fault, fault,
+                          memory_order_relaxed);
+}
 
 /* Calls the `query` hooks in order, until one returns something else than HM_DNS_CONTINUE. */
 static inline enum hm_dns_filter_action hm_dns_filters_query(const struct hm_dns_filters *filters,
@@ -83,4 +97,5 @@ static inline void hm_dns_filters_sent(const struct hm_dns_filters *filters,
 bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_addr *client,
                           struct hm_bytes name);
 
-void hm_dns_filters_tick(const struct hm_dns_filters *filters, struct hm_module_ctx *ctx);
+/* Calls the `tick` hooks, and logs invalid responses of backends. Only for the node's thread. */
+void hm_dns_filters_tick(struct hm_dns_filters *filters, struct hm_module_ctx *ctx);

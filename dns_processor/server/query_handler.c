@@ -665,6 +665,9 @@ static struct backend_step call_backends(const struct hm_dns_map *map,
             step.result = result == HM_DNS_LOOKUP_PASS ? step.result : result;
             continue;
         }
+        if (response.fault) {
+            hm_dns_filters_record_fault(placed, response.fault);
+        }
         bool is_empty = reply->size == response.before.size && !response.is_full;
         if (soa && is_empty &&
             (result == HM_DNS_LOOKUP_ANSWER || result == HM_DNS_LOOKUP_NXDOMAIN)) {

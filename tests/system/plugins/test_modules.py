@@ -8,7 +8,7 @@ import signal
 import subprocess
 
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
-from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, TXT, ask
+from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, TXT, ask
 from rights import needs
 from test_dns_filters import WEB, Servers
 from test_events import ROOT
@@ -491,6 +491,24 @@ def test_a_dns_backend():
         server = Servers(cluster, [f"plugin: {{file: {library}, settings: {{name: {name}}}}}"]).wait().servers[0]
         assert ask(server, name, A, source="127.0.0.3") == (NOERROR, [(A, 0, bytes([127, 0, 0, 3]))])
         assert ask(server, name, TXT) == (NOERROR, [])
+
+
+def test_an_invalid_record_of_a_dns_backend_is_logged():
+    source = (ROOT / "docs/examples/dns_whoami.c").read_text().replace(".ttl_s = 0", ".ttl_s = 1u << 31")
+    with Cluster() as cluster:
+        library = cluster.dir / "whoami.so"
+        subprocess.run([*install(cluster.dir), "-x", "c", "-", "-o", library], check=True, input=source, text=True)
+        name, event = "whoami.corp.internal", "invalid response from DNS backend"
+        servers = Servers(cluster, [f"plugin: {{file: {library}, settings: {{name: {name}}}}}"]).wait()
+        server, node = servers.servers[0], servers.nodes[0]
+        assert ask(server, name, TXT) == (NOERROR, []) and not node.logged(event)
+        assert ask(server, name, A) == (SERVFAIL, [])
+        until("the fault is logged", lambda: node.logged(event))
+        assert re.search(f"{event}.* backend=whoami .*TTL", node.log.read_text())
+        for _ in range(1000):
+            assert ask(server, name, A) == (SERVFAIL, [])
+        assert node.stop() == 0
+        assert node.log.read_text().count(event) < 10
 
 
 if __name__ == "__main__":
