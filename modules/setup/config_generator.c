@@ -289,7 +289,13 @@ static void write_listeners(const struct hm_setup_plan *plan, struct hm_buf *out
     /* nginx 1.25.1 replaced the parameter of `listen` with a directive. */
     bool has_directive = strverscmp(plan->nginx.version, "1.25.1") >= 0;
     write_listen(443, plan->nginx.has_http2 && !has_directive ? " ssl http2" : " ssl", out);
-    hm_buf_append_text(out, plan->nginx.has_http2 && has_directive ? "    http2 on;\n" : "");
+    if (plan->nginx.has_http2 && has_directive) {
+        /* The directive also enables cleartext HTTP/2 (h2c) if this block is the default server of
+         * the plain port. A separate block for each port would not help the snippet, which is
+         * included in a single block. */
+        hm_buf_append_text(out, "    http2 on;\n"
+                                "    if ($http2 = h2c) { return 505; }  # HTTP/2 requires TLS\n");
+    }
     hm_buf_append_text(
         out, "    ssl_certificate $hivemind_certificate;  # managed with `hivemind https`\n"
              "    ssl_certificate_key $hivemind_certificate_key;\n");

@@ -280,12 +280,34 @@ def test_yaml_keys_and_udp():
 def test_http2_syntax():
     places.enter()
     with tempfile.TemporaryDirectory() as directory:
-        def find_http2(*nginx):
-            return set(re.findall(r"(?:\d+ ssl |\d+ )?http2[^;]*", generate_files(Path(directory), *nginx)[SITES]))
+        def find_http2(*nginx, file=SITES):
+            return set(re.findall(r"(?:\d+ ssl |\d+ |if \(\$)?http2[^;]*", generate_files(Path(directory), *nginx)[file]))
 
         assert find_http2("1.9.15") == find_http2("1.25.0") == {"443 ssl http2"}
-        assert find_http2("1.25.1") == find_http2("1.26.3") == {"http2 on"}
+        assert find_http2("1.25.1") == find_http2("1.26.3") == {"http2 on", "if ($http2 = h2c) { return 505"}
+        assert find_http2("1.26.3", file="snippets/hivemind-site.conf") == find_http2("1.26.3")
         assert find_http2("1.22.1", "") == find_http2("1.26.3", "") == set()
+
+
+def test_http2_requires_tls():
+    """The default server of a port decides whether nginx accepts cleartext HTTP/2. That is first the generated server,
+    and then a server that includes the snippet."""
+    with Sites() as sites:
+        proxy = sites.proxies[0]
+        announce(sites.hosts[0], "shop", start_application("shop"), "--vhost", SHOP, "--vhost", WIKI)
+        files = {path: re.sub(r"\$hivemind_certificate\w*", str(proxy.dir / "tls.pem"), (proxy.dir / path).read_text())
+                 for path in (SITES, "snippets/hivemind-site.conf")}
+        own_server = {"conf.d/a.conf": f"server {{ server_name {WIKI}; include /etc/nginx/snippets/hivemind-site.conf; }}"}
+        plain, tls = f"http://127.0.0.1:{proxy.values['http']}/", f"https://127.0.0.1:{proxy.values['tls']}/"
+        for changes in files, own_server:
+            proxy.reload_with(changes)
+            for name in SHOP, WIKI:
+                host = "-H", f"Host: {name}", "-w", "%{http_code} %{http_version}"
+                assert proxy.curl("--http2", *host, tls) == "200 2"
+                assert proxy.curl(*host, plain) == "200 1.1"
+                # Before 1.25.1, nginx does not recognize the HTTP/2 preface on this port.
+                result = proxy.curl("--http2-prior-knowledge", *host, plain)
+                assert result == ("505 2" if "http2 on" in files[SITES] else "000 0"), result
 
 
 def test_http2_and_websocket_timeout():
