@@ -648,9 +648,10 @@ const struct hm_command hm_command_announce = {
     .help = "announce a service on this machine",
     .doc = "Announce the service NAME on PORT of this machine, and wait until all DNS and nginx "
            "nodes serve it. This replaces an earlier announcement with the same NAME and PORT, "
-           "including its virtual hosts.\vThe exit code is 0 if the announcement is committed and "
-           "all nodes serve it. It is 1 if a virtual host is rejected, or if some nodes do not "
-           "serve the instance yet; the command lists those nodes. It is 5 if the announcement was "
+           "including its virtual hosts.\vThe exit code is 0 if the announcement is committed. If "
+           "some nodes do not serve the instance within the timeout, the command lists those "
+           "nodes and still succeeds. The exit code is 1 if a virtual host is rejected. It is 5 if "
+           "the announcement was "
            "sent to the nodes but cannot be committed because there is no quorum.",
     .alone_with = KEY_LABEL,
     .example = "web 8080",

@@ -39,7 +39,7 @@ static void print_line(const struct hm_change_report *report, const char *subjec
     printf("%s", what);
     if (report->index) {
         printf(" committed (log index %llu); ", (unsigned long long)report->index);
-    } else if (report->status == HM_OK) {
+    } else if (report->status != HM_NOT_COMMITTED) {
         printf(" unchanged; ");
     } else {
         printf(" sent, but not committed; ");
@@ -70,6 +70,18 @@ static void report_failure(struct hm_client *client, const struct hm_change_repo
     }
 }
 
+/* Returns true if the request adds traffic, is committed, and lacks only the confirmation of some
+ * nodes. Those nodes catch up automatically. After `withdraw` and `drain`, such a delay is a
+ * failure, because a script would stop an instance that still receives requests. */
+static bool is_harmless_delay(const struct hm_message *request,
+                              const struct hm_change_report *report)
+{
+    bool adds_traffic =
+        request->kind == HM_MSG_announce || request->change_instance.what == HM_UNDRAIN;
+    return adds_traffic && report->status == HM_TIMEOUT &&
+           HM_FIND(report->serving, report->serving_count, role, role->served < role->total);
+}
+
 int hm_change_request(struct hm_given *given, const struct hm_message *request, const char *subject,
                       const char *what, struct hm_change_report *out)
 {
@@ -94,7 +106,8 @@ int hm_change_request(struct hm_given *given, const struct hm_message *request, 
         print_line(report, subject, what);
         report_failure(&given->client, report);
     }
-    return hm_status_exit_code((enum hm_status)report->status);
+    return is_harmless_delay(request, report) ? EXIT_OK
+                                              : hm_status_exit_code((enum hm_status)report->status);
 }
 
 void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)

@@ -3,9 +3,9 @@
 
 #include "core/cli/cli.h"
 
-/* Sends the request and prints the result. `subject` is what changes, and `what` describes the
- * change, or is empty for an announcement. `report` may be NULL; it is valid until the next
- * request, and zero if nothing was changed. Returns the exit code. */
+/* Sends an announce or change_instance request, and prints the result. `subject` is what changes,
+ * and `what` describes the change, or is empty for an announcement. `report` may be NULL; it is
+ * valid until the next request, and zero if nothing was changed. Returns the exit code. */
 int hm_change_request(struct hm_given *given, const struct hm_message *request, const char *subject,
                       const char *what, struct hm_change_report *report);
 

@@ -309,7 +309,7 @@ static void add_write_status(const struct hm_node *node, const struct hm_change_
                                   "would be lost in a restart; the write is retried every second",
                                   HM_TEXT(report->reason), report->reason.size ? "; " : "",
                                   status == HM_BUSY ? "the disk is slow" : hm_status_text(status));
-    if (report->status == HM_OK) {
+    if (report->status == HM_OK || report->status == HM_TIMEOUT) {
         report->status = (uint16_t)(status == HM_BUSY ? HM_TIMEOUT : status);
     }
 }
@@ -328,13 +328,13 @@ static void answer_report(struct hm_node *node, struct hm_change_wait *wait)
         report->reason =
             hm_bytes_of_text("pushed, not committed: the control plane has not responded; the "
                              "change will be committed when a quorum is available");
+    } else if (wait->refused[0]) { /* takes precedence, because a timeout counts as a success */
+        report->status = HM_NAME_TAKEN;
+        report->reason = hm_bytes_of_text(wait->refused);
     } else if (!is_served(wait)) {
         report->status = HM_TIMEOUT;
         report->reason = hm_bytes_of_text(
             "committed, but not yet served by all DNS servers and reverse proxies");
-    } else {
-        report->reason = hm_bytes_of_text(wait->refused);
-        report->status = report->reason.size ? HM_NAME_TAKEN : HM_OK;
     }
     add_write_status(node, wait, &arena, report);
     hm_incoming_answer(node, wait->token, &message);

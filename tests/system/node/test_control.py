@@ -197,6 +197,25 @@ def test_a_learner_alone_serves_its_changes():
         until("it is withdrawn", lambda: not second.json("services", "web"))
 
 
+def test_exit_codes_while_a_dns_server_is_down():
+    """A stopped DNS server remains a member during its restart grace period, and confirms no change."""
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        host = cluster.add("c1", ports[0], "control, host", "control: {bootstrap: true}\n").start()
+        until("the host is ready", host.is_healthy)
+        server = cluster.add("d1", ports[1], "dns", f"join: [127.0.0.1:{ports[0]}]\ndns: "
+                             f"{{listen: ['127.0.0.1:{ports[2]}'], zones: [{{name: home.arpa}}]}}\n").start()
+        until("the DNS server is ready", server.is_healthy)
+        assert host.json("announce", "shop", "81", "--vhost", "shop.home.arpa")["status"] == "OK"
+        assert server.stop() == 0
+        for command, code in ("announce web 80", 0), ("drain web", 1), ("undrain web", 0), ("withdraw web", 1):
+            done = host.ask(command, "--timeout", "1s")
+            assert done.returncode == code and "dns 0/1" in done.stdout and "d1" in done.stderr, (command, done)
+        assert host.json("announce", "web", "80", "--timeout", "1s")["status"] == "TIMEOUT"
+        done = host.ask("announce", "thief", "82", "--vhost", "shop.home.arpa", "--timeout", "1s")
+        assert done.returncode == 1 and "shop.home.arpa" in done.stderr, done
+
+
 def test_before_there_is_a_cluster():
     """Who looks at the first node in its first seconds is told what it waits for."""
     with Cluster() as cluster:
