@@ -553,10 +553,15 @@ def test_each_side_writes():
         assert row(a, "right") and row(c, "left") and row(b, "c2999") == {"i": 2999}
         net.cut(around_c)
         until("one replica saves alone", lambda: "saved on 1 of 3" in c.ask("store set", "blog", "alone", "x=1").stdout)
+        # `remove` lowers the replica count only if the node is a member, so it must not race with the failure detector.
+        until("s3 has failed", lambda: a.members() == ["s1", "s2"])
         run(a, "remove", "blog", "s3")
+        assert a.json("store status", "blog")[0]["replica_count"] == 3
         later = time.time() * 1000 + 2000
         until("the others agree on what all have", lambda: all(
             replica["last_contact_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
+        run(a, "remove", "blog", "s2")  # so that s3 returns as an extra replica
+        assert a.json("store status", "blog")[0]["replica_count"] == 1
         net.heal()
         until("what it had alone is kept", lambda: any(
             '{"patch":"alone"' in file.read_text() for file in c.data.glob("store/*.aside")))
