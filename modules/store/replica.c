@@ -625,11 +625,13 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
 /* ---- full resync ---- */
 
 /* Starts a full resync from a replica with the version vector `has`. Discards this replica's
- * timestamps if its clock was ahead. */
+ * timestamps if its clock was ahead. Returns false, and changes no row, if the unreplicated changes
+ * cannot be saved. */
 static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
                        const struct hm_store_vector *has)
 {
-    if (!hm_store_quarantine(replica, *has)) {
+    replica->backup_error = replica->skips_backup ? 0 : hm_store_quarantine(replica, *has);
+    if (replica->backup_error) {
         return false;
     }
     if (replica->has.writer) { /* without a writer id, the replica is new or only partly copied */

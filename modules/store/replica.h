@@ -39,6 +39,11 @@ struct hm_store_replica {
     uint32_t added;
     bool is_damaged; /* the file is corrupt, and must be closed and recreated */
     bool must_copy;  /* needs a full resync before it can serve anything */
+    /* While `must_copy` is set: the errno value with which saving PATH.aside last failed, which
+     * blocks the resync; otherwise 0. */
+    int backup_error;
+    /* Set by the caller for an in-memory database, which has no directory for PATH.aside. */
+    bool skips_backup;
     struct hm_store_vector has;
     /* State of a multi-page pull: the version vector to merge on completion, taken from the
      * first page, and the position of the next page. `next_time` is 0 if no pull is in progress. */

@@ -5,6 +5,7 @@
 
 #include <hivemind/system.h>
 
+#include <string.h>
 #include <sys/statvfs.h>
 
 /* Timeout of a push; then the write is confirmed with fewer acknowledgments. */
@@ -168,6 +169,7 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
     commit->files = files;
     commit->has_failed = status != HM_OK || files->lacks_changes;
     files->lacks_changes = false;
+    commit->backup_error = files->replica.must_copy ? files->replica.backup_error : 0;
     commit->differs =
         HM_FIND(files->replica.others, files->replica.other_count, other, other->differs);
     commit->is_elsewhere =
@@ -447,6 +449,12 @@ static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
             dataset->index = 0; /* reapply the record, which recreates the file */
         }
         dataset->status = job->status;
+        if (job->backup_error && job->backup_error != dataset->backup_error) {
+            hm_module_log(ctx, HM_LOG_ERROR, "cannot back up dataset before resync",
+                          "dataset=%s file=%s." HM_STORE_QUARANTINE " reason=\"%s\"",
+                          dataset->name.text, job->files->path, strerror(job->backup_error));
+        }
+        dataset->backup_error = job->backup_error;
         dataset->differs = job->differs;
         dataset->is_elsewhere |= job->is_elsewhere;
         dataset->is_ready = is_alone && job->status != HM_NOT_READY;

@@ -2,6 +2,8 @@
 #include "modules/store/row_merge.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -34,27 +36,58 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
     }
 }
 
-bool hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector has)
+/* Appends a line to the file `name`, which is opened for the first line. Returns 0 or an errno
+ * value. */
+static int append_line(FILE **file, const char *name, const struct hm_buf *line)
+{
+    *file = *file ? *file : fopen(name, "ae");
+    return *file && fwrite(line->data, 1, line->size, *file) == line->size ? 0 : errno;
+}
+
+/* Makes a file and its directory entry durable. Returns 0 or an errno value. */
+static int sync_file(FILE *file, const char *name)
+{
+    if (fflush(file) != 0 || fsync(fileno(file)) != 0) {
+        return errno;
+    }
+    HM_AUTO_FREE char *copy = hm_copy_text(name);
+    int directory = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (directory < 0) {
+        return errno;
+    }
+    int error = fsync(directory) == 0 ? 0 : errno;
+    close(directory);
+    return error;
+}
+
+int hm_store_quarantine(struct hm_store_replica *replica, struct hm_store_vector has)
 {
     has.stable = hm_min(has.ended, replica->has.stable);
     HM_LOCAL(hm_buf, name);
     HM_LOCAL(hm_buf, line);
     FILE *file = NULL;
-    bool is_saved = true;
+    struct stat before;
+    int error = 0;
+    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_QUARANTINE);
+    off_t size_before = stat(hm_buf_text(&name), &before) == 0 ? before.st_size : 0;
     sqlite3_stmt *statement = hm_store_sql(
         &replica->file, "SELECT cells, key FROM kept WHERE time > ?", "i", (int64_t)has.stable);
-    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_QUARANTINE);
-    while (hm_store_step(&replica->file, statement)) {
+    while (!error && hm_store_step(&replica->file, statement)) {
         struct hm_store_row row = hm_store_read_row(&replica->file, statement, &replica->arena);
         print_later(replica, &row, hm_store_column(statement, 1), &has, &line);
-        if (line.size) {
-            file = file ? file : fopen((const char *)name.data, "ae");
-            is_saved &= file ? fwrite(line.data, 1, line.size, file) == line.size : errno != ENOSPC;
-        }
+        error = line.size ? append_line(&file, hm_buf_text(&name), &line) : 0;
         hm_buf_clear(&line);
         hm_arena_clear(&replica->arena);
     }
-    return (!file || fclose(file) == 0) && is_saved;
+    sqlite3_reset(statement);
+    if (file) {
+        error = error ? error : sync_file(file, hm_buf_text(&name));
+        fclose(file);
+        if (error) { /* otherwise the next attempt would append to an incomplete line */
+            (void)!truncate(hm_buf_text(&name), size_before);
+        }
+    }
+    return error;
 }
 
 void hm_store_keep_rows(struct hm_store_replica *replica)

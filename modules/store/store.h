@@ -56,6 +56,7 @@ struct hm_store_dataset {
     bool is_refused;       /* peers reject the local replica because of clock skew */
     bool is_elsewhere;     /* a peer has all writes that local clients made */
     bool differs;          /* a peer has the same changes but different rows */
+    int backup_error; /* the errno value that blocks a resync, or 0; see struct hm_store_replica */
     uint64_t writes;
     struct hm_store_peer peers[HM_STORE_REPLICAS_MAX]; /* in the order of the record */
     bool is_pulling;                                   /* a pull is in flight */
@@ -119,6 +120,7 @@ struct hm_store_job {
     bool differs;
     bool is_elsewhere;
     bool has_failed;
+    int backup_error;
     /* For an expiry check. */
     uint64_t last_end_ms;
     /* For a read, in `arena`: the version that the replica must have, and the client's version. */

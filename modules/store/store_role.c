@@ -308,6 +308,12 @@ static void report_fault(struct hm_module_ctx *ctx, const struct hm_store_datase
             "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root && "
             "hivemind store import %s </root/rows  # backups are on the control nodes",
             name, dataset->files->path, name);
+    } else if (dataset->backup_error) {
+        hm_module_status_field(
+            ctx, key,
+            "cannot resynchronize the replica, because its unreplicated changes cannot be saved "
+            "(%s); ls -l %s*  # correct the permissions, or free disk space",
+            strerror(dataset->backup_error), dataset->files->path);
     } else if (dataset->is_refused) {
         hm_module_status_field(
             ctx, key,

@@ -153,6 +153,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct hm_reader in = hm_reader_of((struct hm_bytes){data, size});
     enum hm_status status = hm_store_replica_open(&replica, ":memory:", 1, 1, 0, NOW_MS);
     HM_ASSERT(status == HM_OK);
+    replica.skips_backup = true;
     struct hm_dataset_replica other = {.number = 2};
     hm_store_replica_set_list(
         &replica, 1, &(struct hm_dataset){.replicas = &other, .replicas_count = 1}, NOW_MS);

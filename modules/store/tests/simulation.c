@@ -144,6 +144,7 @@ static void start_node(struct store_world *world, struct node *node)
         hm_store_replica_open(&node->replica, node->name, world->dataset,
                               (uint8_t)number_of(world, node), node->added, clock_of(world, node));
     HM_ASSERT(status == HM_OK);
+    node->replica.skips_backup = true;
     node->start++;
     node->asks = true;
     tell_list(world, node);

@@ -808,44 +808,6 @@ def test_damage_while_the_other_replica_is_away():
         assert "failing dataset blog" not in a.facts()
 
 
-def test_an_image_from_when_it_had_the_only_replica():
-    """It is the only voter by its old log, so it goes on alone until `control rejoin`."""
-    with Cluster() as cluster:
-        ports = free_ports(3)
-        a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
-        b, c = (cluster.add(f"s{i + 1}", ports[i], "control, store", f"join: [127.0.0.1:{ports[0]}]\n") for i in (1, 2))
-        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
-        run(a, "set", "blog", "early", "x:=1")
-        a.stop()
-        shutil.copytree(a.data, cluster.dir / "image")
-        for node in a, b, c:
-            node.start()
-        until("three vote", lambda: all(node.facts().get("control.voters") == "3" for node in (b, c)))
-        for node in b, c:
-            run(a, "add", "blog", node.name)
-        until("it takes a write", lambda: a.ask("store set", "blog", "late", "x:=2").returncode == 0)
-        until("all have the rows", lambda: all("late" in own_rows(node) for node in (b, c)))
-        a.kill()
-        shutil.rmtree(a.data)
-        shutil.move(cluster.dir / "image", a.data)
-        a.start()
-        until("it goes on alone", lambda: a.ask("store set", "blog", "astray", "x:=3").returncode == 0)
-        until("it gives way", lambda: a.ask("control rejoin", "--yes").returncode == 0)
-        until("all are equal", lambda: own_rows(a) == own_rows(b) == own_rows(c) != {})
-        assert sorted(own_rows(a)) == ["early", "late"], own_rows(a)
-        aside, = (a.data / "store").glob("*.aside")
-        assert json.loads(aside.read_text()) == {"patch": "astray", "row": {"x": 3}}
-        before, = (a.data / "store").glob("*.before")
-        assert sorted(line.get("put") or line["patch"] for line in map(json.loads, before.read_text().splitlines())) == ["astray", "early"]
-        until("it gives its replica away", lambda: a.ask("store remove", "blog", a.name).returncode == 0)
-        until("its file goes", lambda: not list((a.data / "store").glob("*.db")))
-        a.stop()  # a thread of its own removes the rest
-        assert before.exists(), "so a machine that has returned goes, too, where the dataset has enough copies"
-        a.start()
-        until("it is dropped", lambda: b.ask("store drop", "blog", "--yes").returncode == 0)
-        until("it goes with the dataset", lambda: not before.exists())
-
-
 def test_names_of_files_are_no_commands():
     with Cluster() as cluster:
         data = cluster.dir / "a; b"

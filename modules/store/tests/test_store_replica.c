@@ -34,6 +34,7 @@ static void begin_pair(struct pair *pair)
             SQLITE_OK);
         assert_int_equal(hm_store_replica_open(&pair->replicas[i], name, 1, i, 0, pair->now_ms + i),
                          HM_OK);
+        pair->replicas[i].skips_backup = true;
         hm_store_replica_set_list(&pair->replicas[i], 1, &dataset, pair->now_ms);
         assert_int_equal(hm_store_replica_commit(&pair->replicas[i], pair->now_ms), HM_OK);
     }
@@ -405,6 +406,7 @@ TEST(test_a_copy_of_a_replica_that_began_empty)
         }
         replica->must_copy = true;
         replica->path = file;
+        replica->skips_backup = false;
         assert_false(pull(&pair, NULL));
         replica->path = path;
         unlink(file);
@@ -545,9 +547,11 @@ TEST(test_a_clock_that_was_ahead)
     assert_int_equal(symlink("/dev/full", aside), 0);
     aside[strlen(directory) + 2] = '\0';
     replica->path = aside;
+    replica->skips_backup = false;
     assert_false(pull(&pair, NULL));
     assert_true(replica->must_copy && has_row(replica, "row"));
     replica->path = path;
+    replica->skips_backup = true;
     aside[strlen(directory) + 2] = '.';
     unlink(aside);
     rmdir(directory);
