@@ -65,20 +65,5 @@ void hm_user_events_on_emit(struct hm_node *node, const struct hm_request *reque
     hm_outgoing_command(node, request->token, HM_CALL_COMMAND, &body, emit->timeout_ms);
 }
 
-void hm_user_events_expired(struct hm_node *node, const struct hm_call *call)
-{
-    hm_incoming_answer_status(node, call->user, HM_NO_QUORUM,
-                              "the event may or may not be committed: the control plane timed out "
-                              "or has no quorum. Check with `hivemind events`");
-}
-
-void hm_user_events_submitted(struct hm_node *node, const struct hm_call *call,
-                              const struct hm_submitted *answer)
-{
-    hm_incoming_answer(node, call->user,
-                       &HM_MSG(answer, .status = answer->status, .reason = answer->reason,
-                               .index = answer->index, .data = answer->data));
-}
-
 const struct hm_subsystem hm_subsystem_user_events = {.size = sizeof(struct hm_user_events),
                                                       .pump = note_caught_up};

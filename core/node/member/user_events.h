@@ -12,7 +12,3 @@ struct hm_feed_position hm_user_events_delivered(const struct hm_node *node);
 /* Marks all events up to `place` as delivered, and all later events as undelivered. */
 void hm_user_events_skip(struct hm_node *node, struct hm_feed_position place);
 void hm_user_events_on_emit(struct hm_node *node, const struct hm_request *request);
-/* Hooks of HM_CALL_COMMAND. */
-void hm_user_events_submitted(struct hm_node *node, const struct hm_call *call,
-                              const struct hm_submitted *answer);
-void hm_user_events_expired(struct hm_node *node, const struct hm_call *call);

@@ -245,6 +245,38 @@ void hm_outgoing_command(struct hm_node *node, uint64_t token, enum hm_call_kind
     hm_outgoing_submit(node, request, kind, token, node->now + wait_ms);
 }
 
+void hm_outgoing_command_submitted(struct hm_node *node, const struct hm_call *call,
+                                   const struct hm_submitted *answer)
+{
+    hm_incoming_answer(node, call->user,
+                       &HM_MSG(answer, .status = answer->status, .reason = answer->reason,
+                               .index = answer->index, .data = answer->data));
+}
+
+/* Returns what the operator should do if the outcome of this kind of command is unknown. */
+static const char *choose_timeout_advice(enum hm_message_kind command)
+{
+    switch (command) {
+    case HM_MSG_emit:
+        return "Check with `hivemind events`";
+    case HM_MSG_token_change:
+        return "Check with `hivemind token list`";
+    default:
+        return "Repeat the command when `hivemind control status` shows a quorum";
+    }
+}
+
+void hm_outgoing_command_expired(struct hm_node *node, const struct hm_call *call)
+{
+    const struct hm_origin *origin = hm_incoming_origin(node, call->user);
+    if (origin) {
+        hm_incoming_answer_status(node, call->user, HM_NO_QUORUM,
+                                  "the request may or may not be committed: the control plane "
+                                  "timed out or has no quorum. %s",
+                                  choose_timeout_advice(origin->requested));
+    }
+}
+
 void hm_outgoing_leave(struct hm_node *node, uint64_t token, enum hm_status end)
 {
     hm_phase_end(node, HM_PHASE_LEAVING, end, node->now + 2 * LEAVE_MS, "leave requested");

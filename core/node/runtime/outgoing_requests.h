@@ -20,6 +20,10 @@ uint64_t hm_outgoing_submit(struct hm_node *node, const struct hm_message *reque
  * HM_NOT_READY instead. */
 void hm_outgoing_command(struct hm_node *node, uint64_t token, enum hm_call_kind kind,
                          const struct hm_message *request, uint32_t timeout_ms);
+/* Hooks of HM_CALL_COMMAND, which respond to the command. HM_CALL_TOKEN expires in the same way. */
+void hm_outgoing_command_submitted(struct hm_node *node, const struct hm_call *call,
+                                   const struct hm_submitted *answer);
+void hm_outgoing_command_expired(struct hm_node *node, const struct hm_call *call);
 /* Submits this node's leave and responds to `token` (0: there is no requester). Stops the node
  * with status `end` when the leave is committed. */
 void hm_outgoing_leave(struct hm_node *node, uint64_t token, enum hm_status end);

@@ -317,6 +317,37 @@ TEST(test_any_member_forwards_an_enrollment)
     finish(&cluster);
 }
 
+/* The leader accepts each command before it notices that its followers have failed. */
+TEST(test_timeout_advice_fits_the_command)
+{
+    const struct {
+        struct hm_message command;
+        const char *advice;
+    } rows[] = {
+        {HM_MSG(emit, .name = hm_bytes_of_text("deploy")), "hivemind events"},
+        {HM_MSG(token_change, .token = 1, .revoke = true), "hivemind token list"},
+        {HM_MSG(key_command, .what = HM_KEYS_ALLOW, .name = hm_name_of("any"), .roles = &host_role,
+                .roles_count = 1),
+         "Repeat the command"},
+        {HM_MSG(key_command, .what = HM_KEYS_REVOKE, .name = hm_name_of("any")),
+         "Repeat the command"},
+    };
+    for (size_t i = 0; i < HM_COUNT(rows); i++) {
+        struct cluster cluster;
+        begin(&cluster);
+        size_t leader = leader_of(&cluster);
+        cluster.dead[(leader + 1) % 3] = cluster.dead[(leader + 2) % 3] = true;
+        tell(&cluster, leader, &rows[i].command);
+        expect_answer(&cluster, HM_NO_QUORUM, rows[i].advice);
+        finish(&cluster);
+    }
+    struct cluster cluster;
+    begin(&cluster);
+    (void)request_token(&cluster, lose_quorum(&cluster), 1, 1);
+    expect_answer(&cluster, HM_NO_QUORUM, "hivemind token list");
+    finish(&cluster);
+}
+
 /* Every member can read the public keys of tokens and of machines. */
 TEST(test_an_enrollment_needs_the_signatures_of_token_and_machine)
 {
