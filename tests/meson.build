@@ -7,6 +7,7 @@
 #   plain                integration                                       needs Debian's nginx, or measures time
 #   plain_simulations    integration                                       many seeds
 #   plain_full           full
+#   long_simulations     full                                              thousands of seeds, or of nodes
 #   full                                            full
 #
 # A test that needs the machine to itself sets `is_parallel: false`.
@@ -28,7 +29,7 @@ bench_programs = []
 # For each module that defines sim_NAME_suite (tests/sim/run.h), a dictionary:
 #   sources, dependencies  its part of the simulator
 #   planted_sources        the files in which its planted bugs are
-#   seeds                  for each of its kinds, the number of seeds in the suites sim, plain_simulations and full
+#   seeds                  for each of its kinds, the number of seeds in the suites sim, plain_simulations and long_simulations
 #   runs                   further tests: rows [name, arguments of the simulator, suite]
 #   planted_bugs           the planted bugs that the integration tier looks for; the full tier looks for all
 simulations = {}

@@ -17,10 +17,12 @@ if [ "$tier" != quick ]; then export HIVEMIND_WERROR=true; fi
 
 # Meson suites; tests/meson.build describes them.
 simulations=(sim scenario)
-not_sanitized=("${simulations[@]}" smoke plain plain_simulations plain_full)
+not_sanitized=("${simulations[@]}" smoke plain plain_simulations plain_full long_simulations)
 shipped=(plain)
+shipped_simulations=(plain_simulations)
 if [ "$tier" = full ]; then
     shipped+=(plain_full)
+    shipped_simulations+=(long_simulations)
     fuzz_seconds=30
     export HIVEMIND_FUZZ_OPTIMIZATION=1
 else
@@ -216,7 +218,7 @@ integration_tests() {
     if [ "$tier" = full ]; then
         step "packages under lintian" lintian --fail-on error,warning --allow-root build/deb/*.deb
     fi
-    beside programs "simulations" build --num-processes 2 --suite=plain_simulations
+    beside programs "simulations" build --num-processes 2 "${shipped_simulations[@]/#/--suite=}"
     programs "tests of what is shipped" build --num-processes 4 "${shipped[@]/#/--suite=}"
     wait
     # Most tests run without CAP_SYS_ADMIN unless they declare that they need it (tests/system/rights.py). These two start

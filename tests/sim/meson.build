@@ -31,8 +31,8 @@ foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500',
   test('sim_' + kind, sim, args: [kind, '--seeds', seeds[0], '--jobs', '2'], suite: 'sim', timeout: 240)
   test('sim_' + kind + '_many', sim, args: [kind, '--seeds', seeds[1], '--jobs', '2'],
     suite: 'plain_simulations', timeout: 480)
-  test('sim_' + kind + '_long', sim, args: [kind, '--seeds', seeds[2], '--jobs', '2'], suite: 'full',
-    timeout: 3600)
+  test('sim_' + kind + '_long', sim, args: [kind, '--seeds', seeds[2], '--jobs', '2'],
+    suite: 'long_simulations', timeout: 3600)
   test('sim_replay_' + kind, files('replay.sh'), args: [sim, kind], suite: 'plain_simulations')
 endforeach
 foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'rollback', 'relayed', 'wiped_bootstrap_node',
@@ -57,7 +57,7 @@ endforeach
 
 foreach experiment, nodes : {'law': '100000', 'flips': '10000', 'loss': '10000', 'kill50': '10000',
     'kill80': '10000', 'kill90': '10000', 'stalls': '10000', 'cycles': '2000', 'churn': '2000', 'bootstrap': '100000'}
-  test('scale_' + experiment + '_' + nodes, scale, args: [experiment, nodes], suite: 'full',
+  test('scale_' + experiment + '_' + nodes, scale, args: [experiment, nodes], suite: 'long_simulations',
     timeout: 1800)
 endforeach
 
@@ -69,7 +69,7 @@ endif
 sim_planted = executable('sim_planted', sim_sources, 'planted.c', '../unit/engine/raft_cluster.c',
   planted.process(sim_planted_sources, preserve_path_from: meson.project_source_root()),
   c_args: '-DHM_PLANTED', link_args: sim_link, dependencies: [state, conf, show, sim_deps])
-plain_tests += [sim, sim_planted]
+plain_tests += [sim, sim_planted, scale]
 test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
   args: ['--planted', '--seeds', '400', 'journal_without_sync', 'quorum_of_half', 'feed_skips_gap',
     'commit_beats_push', 'join_before_commit', 'figure_8', 'leader_counts_undurable',
@@ -85,4 +85,4 @@ test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
     'any_certificate', 'any_root_admits', 'many_ids_per_key', 'revocation_keeps_key', 'revocation_keeps_secret',
     'revoked_member_is_trusted', 'secret_for_any_role', 'sends_to_any_peer', 'allows_impersonation', 'accepts_any_role',
     'writes_records_of_any_role'] + module_bugs)
-test('sim_planted_all', sim_planted, args: ['--planted'], suite: 'full', timeout: 3600)
+test('sim_planted_all', sim_planted, args: ['--planted'], suite: 'long_simulations', timeout: 3600)
