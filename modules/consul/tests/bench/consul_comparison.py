@@ -1,8 +1,9 @@
 """Measures Hivemind beside Consul, and optionally CoreDNS, with default settings.
 
 Each cluster has three servers and two hosts on loopback, and runs alone. The Hivemind cluster authenticates its nodes, as a
-cluster created by `hivemind init` does. Services are registered on a host and resolved at the first server. CoreDNS serves the
-same names from its `hosts` plugin, so only its cost per query is compared."""
+cluster created by `hivemind init` does. Services are registered on a host and resolved at the first server, which is the
+leader: a Consul follower learns of a commit much later. CoreDNS serves the same names from its `hosts` plugin, so only
+its cost per query is compared."""
 
 import argparse
 import contextlib
@@ -73,14 +74,13 @@ class Consul:
         self.stack, self.program, self.agents = stack, program, {}
         self.directory = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
         for name in self.ADDRESSES:
-            self.start(name)
-        for name in self.ADDRESSES:
-            self.wait_for_leader(name)
+            self.restart(name)
+        until("Consul has three voters", lambda: self.count_voters() == len(self.SERVERS), 60)
         self.server_pid = self.agents["s1"].pid
 
     def start(self, name):
         address = self.ADDRESSES[name]
-        role = ["-server", "-bootstrap-expect=3"] if name in self.SERVERS else []
+        role = ["-server", "-bootstrap"] if name == "s1" else ["-server"] if name in self.SERVERS else []
         self.agents[name] = start_process(self.stack, [
             self.program, "agent", *role, f"-node={name}", f"-data-dir={self.directory / name}", f"-bind={address}",
             f"-client={address}", "-retry-join=127.0.0.1", "-retry-interval=1s", "-hcl=disable_update_check=true"])
@@ -98,6 +98,11 @@ class Consul:
                 return response.status == 200 and json.load(response)
             return False
         until(f"Consul agent {name} knows the leader", has_leader, 60)
+
+    def count_voters(self):
+        with self.connect("s1") as connection:
+            connection.request("GET", "/v1/operator/raft/configuration")
+            return sum(server["Voter"] for server in json.load(connection.getresponse())["Servers"])
 
     def process(self, host):
         return self.agents[host]
