@@ -18,10 +18,10 @@ ADD_RECORD = 2  # HM_DNS_REQUEST_EDIT of dns_processor/wire/messages.h
 TIMEOUT_MS = 10000
 CHANGES = 200
 WARM_UP = 10
-UPDATES = 50000  # at most, in
+UPDATES = 50000  # a round ends after this many updates, or after SECONDS
 SECONDS = 2
-NAMES = 4000     # that they change
-AT_ONCE = 512
+NAMES = 4000     # the number of names that the updates change
+IN_FLIGHT = 512
 KEY = "bench"
 
 
@@ -36,12 +36,12 @@ def update(label, data, secret=None, number=0):
 
 
 def add_by_update(asked, label, data, secret=None):
-    """Sends an UPDATE by the socket of questions; its answer, with number 0, is passed over there."""
+    """Sends an UPDATE through the socket of the queries, which ignores the response because its ID is 0."""
     asked.socket.send(update(label, data, secret))
 
 
 def add_by_node(control, label, data):
-    """As `hivemind dns add` does, without the time that a command takes to start."""
+    """Sends the request of `hivemind dns add`, without the cost of starting the command."""
     def text(value):
         return varint(len(value)) + value
     body = (text(ZONE.encode()) + text(label.encode()) + b"\0" + varint(A) + varint(5) + text(data) +
@@ -50,7 +50,7 @@ def add_by_node(control, label, data):
 
 
 def measure(port, add, added=lambda: None):
-    """Milliseconds from before a change until the server has answered with it."""
+    """Returns the milliseconds from sending each change until the server returns the new record."""
     took = []
     for number in range(CHANGES + WARM_UP):
         asked = Dns("127.0.0.1", port, f"change-{number}.{ZONE}", A)
@@ -67,8 +67,8 @@ def of_peer(port):
     return measure(port, add_by_update)
 
 
-def updates_a_second(port, secret=None):
-    """Of single records, by a client that has many under way, and repeats those that get no answer."""
+def measure_update_rate(port, secret=None):
+    """Returns the single-record updates per second of a client that keeps many in flight, and repeats lost ones."""
     updates = [update(f"many-{i % NAMES}", address(i), secret, i) for i in range(UPDATES)]
     with socket.socket(type=socket.SOCK_DGRAM) as client:
         client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 << 20)
@@ -76,7 +76,7 @@ def updates_a_second(port, secret=None):
         client.connect(("127.0.0.1", port))
         start, sent, waiting = time.monotonic(), 0, set()
         while sent < UPDATES and time.monotonic() < start + SECONDS:
-            while sent < UPDATES and len(waiting) < AT_ONCE:
+            while sent < UPDATES and len(waiting) < IN_FLIGHT:
                 client.send(updates[sent])
                 waiting.add(sent)
                 sent += 1
@@ -86,14 +86,14 @@ def updates_a_second(port, secret=None):
                 for number in waiting:
                     client.send(updates[number])
                 continue
-            assert reply[3] & 15 == 0, f"an UPDATE is refused: {dnsupdate.CODES[reply[3] & 15]}"
+            assert reply[3] & 15 == 0, f"an UPDATE was refused: {dnsupdate.CODES[reply[3] & 15]}"
             waiting.discard(struct.unpack("!H", reply[:2])[0])
         return (sent - len(waiting)) / (time.monotonic() - start)
 
 
 @contextlib.contextmanager
 def updated_nodes(count):
-    """DNS servers of one cluster, the first of them its control node: their ports, and the secret of a key."""
+    """Starts `count` DNS servers; the first is also the control node. Yields their ports and a TSIG secret."""
     with Cluster() as cluster:
         node_ports, ports, nodes = free_ports(count), free_ports(count), []
         for i in range(count):
@@ -101,24 +101,24 @@ def updated_nodes(count):
                 ("dns", f"join: ['127.0.0.1:{node_ports[0]}']\n")
             nodes.append(cluster.add(f"dns-{i}", node_ports[i], roles, text + (
                 f"dns: {{listen: ['127.0.0.1:{ports[i]}'], threads: 1, zones: [{{name: {ZONE}, update: {{tsig: {KEY}}}}}]}}\n")).start())
-            until("it is ready", nodes[-1].is_healthy)
-        until("the zone takes keys", lambda: nodes[0].ask("dns key add", KEY).returncode == 0)
+            until("the node is ready", nodes[-1].is_healthy)
+        until("the node accepts a key", lambda: nodes[0].ask("dns key add", KEY).returncode == 0)
         secret = nodes[0].json("dns key export", KEY)["secret"]
         for port in ports:
-            until("it takes updates", lambda p=port: dnsupdate.ask(
+            until("the server accepts updates", lambda p=port: dnsupdate.ask(
                 ("127.0.0.1", p), dnsupdate.sign(dnsupdate.message(ZONE), KEY, secret)) == "NOERROR")
         yield ports, secret
 
 
 def of_updated_node():
-    """Milliseconds from an UPDATE to the answer, and updates a second."""
+    """Returns the latencies of UPDATEs in milliseconds, and the updates per second."""
     with updated_nodes(1) as (ports, secret):
         return (measure(ports[0], lambda asked, label, data: add_by_update(asked, label, data, secret)),
-                updates_a_second(ports[0], secret))
+                measure_update_rate(ports[0], secret))
 
 
 def of_updated_nodes(count):
-    """Milliseconds from an UPDATE until the last of some servers answers so."""
+    """Returns the milliseconds from each UPDATE until all `count` servers return the new record."""
     took = []
     with updated_nodes(count) as (ports, secret):
         for number in range(CHANGES + WARM_UP):
@@ -137,7 +137,7 @@ def of_node():
         node_port, port = free_ports(2)
         node = cluster.add("dns", node_port, "control, dns", "control: {bootstrap: true}\n"
                            f"dns: {{listen: ['127.0.0.1:{port}'], zones: [{{name: {ZONE}}}]}}\n").start()
-        until("the zone takes records", lambda: node.ask("dns add", ZONE, "first", 5, "A", "10.0.0.1").returncode == 0)
+        until("the zone accepts records", lambda: node.ask("dns add", ZONE, "first", 5, "A", "10.0.0.1").returncode == 0)
         control = Control(node.socket)
         try:
             return measure(port, lambda _, label, data: add_by_node(control, label, data),
@@ -147,7 +147,7 @@ def of_node():
 
 
 def syncs(directory):
-    """Milliseconds of writing 4 KiB over others and syncing them, as journals do."""
+    """Returns the milliseconds for overwriting and syncing 4 KiB, as a journal does."""
     took = []
     with open(directory / "synced", "wb", buffering=0) as file:
         for _ in range(CHANGES):

@@ -1,7 +1,8 @@
-"""Measures the CPU time of a DNS query, for our server, for other servers with the same zone, and for an echo
-server without any look-up; and the time from a change to its answer. Everything runs on this machine."""
+"""Measures the CPU time of a DNS query, for Hivemind, for other servers with the same zone, and for an echo
+server that performs no lookup. Also measures the latency and rate of changes. Everything runs on this machine."""
 
 import argparse
+import collections
 import json
 import os
 import pathlib
@@ -23,7 +24,7 @@ from processes import busy_percent, cpu_seconds
 SERVER_CPU, LOAD_CPU = "0", "1"
 FILTERS = "[{acl: {allow: [127.0.0.0/8]}}, {cookies: {}}]"
 OURS, CHANGING = "hivemind", "hivemind with changes"
-CHANGES = 10000  # names in a second
+CHANGES = 10000  # names per second
 
 
 def progress(text):
@@ -37,9 +38,9 @@ def on_cpu(cpu, *command):
 class Server:
     """A server and the processes that it starts."""
 
-    def __init__(self, name, port, command, log):
-        self.name, self.port = name, port  # the name is that of its column
-        self.process = subprocess.Popen(on_cpu(SERVER_CPU, *command), stdin=subprocess.PIPE, stdout=log, stderr=log,
+    def __init__(self, name, port, command, log, cpus=SERVER_CPU):
+        self.name, self.port = name, port  # the name is the column heading
+        self.process = subprocess.Popen(on_cpu(cpus, *command), stdin=subprocess.PIPE, stdout=log, stderr=log,
                                         start_new_session=True)
 
     def pids(self):
@@ -65,13 +66,13 @@ class Bench:
         self.figures = Figures()  # of changes
 
     def load(self, server, over, names, seconds, *more):
-        """How many answers came, and how many of them had no record."""
+        """Returns the number of responses, and the number of responses without a record."""
         done = subprocess.run(on_cpu(LOAD_CPU, self.programs / "dns_load", over, server.port, names, seconds, *more),
                               check=True, capture_output=True, text=True)
         return [int(word) for word in done.stdout.split()]
 
     def start(self, names, peers):
-        """The echo, ours without and with filters and with changes, and the peers, all with as many names."""
+        """Starts the echo server, Hivemind (plain, with filters, and with changes) and the peers."""
         directory = self.directory / str(names)
         directory.mkdir()
         write_zone(directory / "zone", names)
@@ -88,12 +89,12 @@ class Bench:
                     for (name, command), port in zip(commands, free_ports(len(commands)))]
 
     def answers(self, server, names):
-        assert server.process.poll() is None, f"{server.name} ended with {server.process.returncode}"
+        assert server.process.poll() is None, f"{server.name} exited with {server.process.returncode}"
         count, empty = self.load(server, "udp", names, 0.05)
         return count and (server.name == "echo" or not empty)
 
     def measure(self, what, servers, over, names, *more, thread=None):
-        """The CPU time of a query for each server, in nanoseconds."""
+        """Returns the CPU time of a query for each server, in nanoseconds."""
         spent = {server.name: [] for server in servers}
         for number in range(self.options.rounds):
             progress(f"{what}: round {number + 1} of {self.options.rounds}")
@@ -102,14 +103,14 @@ class Bench:
                 before = cpu_seconds(pids, thread)
                 count, empty = self.load(server, over, names, self.options.seconds, *more)
                 assert server.name == "echo" or not empty, f"{server.name} has no records in {empty} answers"
-                if count:  # on a busy machine a short round can pass without the server
+                if count:  # on a busy machine, the server may not run during a short round
                     spent[server.name].append(1e9 * (cpu_seconds(pids, thread) - before) / count)
         silent = [name for name, values in spent.items() if not values]
         assert not silent, f"no answers over {over} from {', '.join(silent)}"
         return {name: round(percentile(values, 50)) for name, values in spent.items()}
 
     def compare(self, what, servers, over, names, base, goal, *more):
-        """Adds a row; the goal is so many times what `base` takes."""
+        """Adds a row. `goal` is a multiple of the CPU time of the server `base`."""
         self.rows.append({"name": what, "base": base, "goal": goal, "ns": self.measure(what, servers, over, names, *more)})
 
     def run(self, peers):
@@ -123,9 +124,9 @@ class Bench:
                 if names == 1000:
                     self.compare("UDP, acl and cookies", [echo, filtered], "udp", names, "echo", 1.10, "cookies")
                     self.compare(f"TCP, {title}", [plain, *others], "tcp", names, "gdnsd", 1)
-                    what = f"a query while {CHANGES} names change a second"
+                    what = f"CPU per query during {CHANGES} changes per second"
                     took = self.measure(what, [plain, changing], "udp", names, thread="dns-udp")
-                    self.figures.add(what, took[CHANGING], "ns", peer="none change", peer_value=took[OURS], times=1.05)
+                    self.figures.add(what, took[CHANGING], "ns", peer="no changes", peer_value=took[OURS], times=1.05)
             except AssertionError:
                 print((self.directory / str(names) / "log").read_text()[-3000:], file=sys.stderr)
                 raise
@@ -134,36 +135,44 @@ class Bench:
                     server.stop()
 
     def changes(self, peers):
-        """From a change to its answer; a row for each peer."""
-        progress("changes")
-        ours = percentile(dns_changes.of_node(), 50)
-        updated, rate = dns_changes.of_updated_node()
-        updated = percentile(updated, 50)
+        """Measures the latency and the rate of changes. Each round starts new servers, because the zone grows."""
+        peers = [name for name in peers if name in TAKE_UPDATES]
+        latencies, rates = collections.defaultdict(list), collections.defaultdict(list)
+        for number in range(self.options.rounds):
+            progress(f"dynamic updates: round {number + 1} of {self.options.rounds}")
+            for name in [OURS, *peers]:
+                took, rate = dns_changes.of_updated_node() if name == OURS else self.changes_of(name, number)
+                latencies[name] += took
+                rates[name].append(rate)
+        latency = {name: percentile(values, 50) for name, values in latencies.items()}
+        rate = {name: percentile(values, 50) for name, values in rates.items()}
         synced = percentile(dns_changes.syncs(self.directory), 50)
-        for name in ["a synced write", *filter(TAKE_UPDATES.__contains__, peers)]:
-            value, peers_rate = (synced, None) if name == "a synced write" else self.changes_of(name)
-            self.figures.add("change to its answer, p50", ours, "ms", synced + 0.2, name, value)
-            self.figures.add("the same by UPDATE", updated, "ms", synced + 0.2, name, value)
-            if peers_rate:
-                self.figures.add("single-record updates a second", rate, "/s", 20000, name, peers_rate, more=True)
-        self.figures.add("UPDATE to its answer on all of 5 nodes, p99", percentile(dns_changes.of_updated_nodes(5), 99), "ms", 10)
+        for what, value in ("`dns add`", percentile(dns_changes.of_node(), 50)), ("UPDATE", latency[OURS]):
+            self.figures.add(f"{what} to DNS answer, p50", value, "ms", synced + 0.2, "one disk sync", synced)
+        for name in peers:
+            self.figures.add("UPDATE to DNS answer, p50", latency[OURS], "ms", peer=name, peer_value=latency[name])
+            self.figures.add("single-record updates", rate[OURS], "/s", peer=name, peer_value=rate[name], times=1.5,
+                             more=True)
+        if not peers:
+            self.figures.add("single-record updates", rate[OURS], "/s")
+        self.figures.add("UPDATE to DNS answer on 5 servers, p99", percentile(dns_changes.of_updated_nodes(5), 99), "ms", 10)
 
-    def changes_of(self, name):
-        directory = self.directory / "changes" / name
+    def changes_of(self, name, number):
+        directory = self.directory / f"changes-{number}" / name
         directory.mkdir(parents=True)
         write_zone(directory.parent / "zone", 1)
         port = free_ports(1)[0]
         with (directory / "log").open("w") as log:
-            server = Server(name, port, PEERS[name](directory, port), log)
+            server = Server(name, port, PEERS[name](directory, port), log, f"{SERVER_CPU},{LOAD_CPU}")
         try:
             until(f"{name} answers", lambda: self.answers(server, 1), 60)
-            return percentile(dns_changes.of_peer(port), 50), dns_changes.updates_a_second(port)
+            return dns_changes.of_peer(port), dns_changes.measure_update_rate(port)
         finally:
             server.stop()
 
     def table(self, peers):
         columns = ["echo", OURS, *peers]
-        lines = [["CPU time of a query", *columns, "goal", "met"]]
+        lines = [["CPU per query", *columns, "goal", "met"]]
         for row in self.rows:
             base = row["ns"].get(row["base"])
             cells = [f"{row['ns'][name]} ns" + (f" {row['ns'][name] / base:.2f}" if base else "") if name in row["ns"] else ""
@@ -176,10 +185,10 @@ class Bench:
 
 def main():
     parser = argparse.ArgumentParser(prog="bench dns", description=__doc__)
-    parser.add_argument("--json", metavar="FILE", help="also write the rows there")
-    parser.add_argument("--seconds", type=float, default=0.5, help="of each server in each round")
+    parser.add_argument("--json", metavar="FILE", help="also write the figures to this file")
+    parser.add_argument("--seconds", type=float, default=0.5, help="the duration of each server's load in a round")
     parser.add_argument("--rounds", type=int, default=9)
-    parser.add_argument("--build", default="build", help="where the programs are")
+    parser.add_argument("--build", default="build", help="the build directory")
     options = parser.parse_args()
     if os.cpu_count() < 2:
         print("bench dns: needs two processors, one for the server and one for its client", file=sys.stderr)
@@ -200,12 +209,13 @@ def main():
             return 1
     print(bench.table(peers), bench.figures.table(), sep="\n\n")
     if missing:
-        print(f"\nnot installed, and so not measured: {', '.join(missing)}")
+        print(f"\nnot measured, because not installed: {', '.join(missing)}")
     print(f"""
-{os.cpu_count()} processors, {busy:.0f}% busy before this began. The server has one of them, its client the other. CPU time is that of all
-threads of the server, in user and kernel mode; the number behind it is how many times that of the echo it is, or over
-TCP that of gdnsd. Median of {options.rounds} rounds, in which each server has its turn. A change is a record that is added, by
-`dns add` or an UPDATE, and on disk when it is answered; the aim is a synced write and 0.2 ms.""")
+{os.cpu_count()} processors, {busy:.0f}% busy before the run. Figures are medians of {options.rounds} rounds, in which the servers alternate.
+Queries: the server and the client use one processor each. CPU time includes all threads of the server, in user and
+kernel mode. The second number is the ratio to the echo server (UDP) or to gdnsd (TCP).
+Changes: each change adds one record, which is on disk before DNS returns it. Servers and client share the
+processors. Only Hivemind's updates are signed with TSIG, because Hivemind refuses unsigned updates.""")
     if options.json:
         pathlib.Path(options.json).write_text(json.dumps(bench.rows + bench.figures.rows, indent=2) + "\n")
     return 0
