@@ -6,6 +6,9 @@
 #include <stdint.h>
 #include <string.h>
 
+/* Most arenas live for one function call. glibc serves requests of up to 1,032 bytes from a cache
+ * of the calling thread, without the lock that all threads share. */
+#define FIRST_CHUNK_BYTES 1008u
 #define CHUNK_BYTES 4096u
 #define ALIGNMENT   16u
 
@@ -17,7 +20,8 @@ struct hm_arena_chunk {
 
 static void add_chunk(struct hm_arena *arena, size_t needed)
 {
-    size_t capacity = hm_max(needed, arena->chunk_bytes ? arena->chunk_bytes : CHUNK_BYTES);
+    size_t default_bytes = arena->chunks ? CHUNK_BYTES : FIRST_CHUNK_BYTES;
+    size_t capacity = hm_max(needed, arena->chunk_bytes ? arena->chunk_bytes : default_bytes);
     struct hm_arena_chunk *chunk = hm_resize(NULL, 1, sizeof *chunk + capacity);
     chunk->capacity = capacity;
     chunk->older = arena->chunks;
@@ -55,8 +59,8 @@ void hm_arena_clear(struct hm_arena *arena)
 {
     while (arena->chunks && arena->chunks->older) {
         struct hm_arena_chunk *older = arena->chunks->older;
-        hm_free(arena->chunks);
-        arena->chunks = older;
+        arena->chunks->older = older->older;
+        hm_free(older);
     }
     if (arena->chunks && arena->chunks->capacity > CHUNK_BYTES) {
         hm_free(arena->chunks);

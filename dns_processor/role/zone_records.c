@@ -4,8 +4,6 @@
 
 #include <string.h>
 
-#define KEY_BYTES 320u /* arena chunk size that fits most keys; small allocations are faster */
-
 const char *hm_dns_text(struct hm_arena *arena, struct hm_bytes text)
 {
     return (const char *)hm_arena_copy(arena, text).data;
@@ -60,10 +58,9 @@ const struct hm_module_record *hm_dns_record_find(const struct hm_records *recor
 bool hm_dns_zone_option(const struct hm_records *records, const char *zone, const char *option,
                         struct hm_bytes *value)
 {
-    struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
+    HM_LOCAL(hm_arena, arena);
     const struct hm_module_record *record = hm_dns_record_find(
         records, HM_DNS_SCOPE_OPTIONS, hm_dns_zone_key(&arena, zone, hm_bytes_of_text(option)));
-    hm_arena_fini(&arena);
     *value = record ? record->value : *value;
     return record != NULL;
 }
@@ -71,7 +68,7 @@ bool hm_dns_zone_option(const struct hm_records *records, const char *zone, cons
 struct hm_dns_walk hm_dns_walk(const struct hm_records *records, const char *scope,
                                const char *zone)
 {
-    HM_AUTO(hm_arena_fini) struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
+    HM_LOCAL(hm_arena, arena);
     struct hm_dns_walk walk = {records, hm_name_of(scope), zone, 0};
     struct hm_bytes before = {0};
     before = zone ? hm_dns_zone_key(&arena, zone, before) : before;
@@ -96,7 +93,7 @@ const struct hm_module_record *hm_dns_walk_next(struct hm_dns_walk *walk, struct
 
 size_t hm_dns_record_count(const struct hm_records *records, const char *scope, const char *zone)
 {
-    HM_AUTO(hm_arena_fini) struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
+    HM_LOCAL(hm_arena, arena);
     struct hm_dns_walk walk = hm_dns_walk(records, scope, zone);
     struct hm_bytes end = hm_dns_zone_key(&arena, zone ? zone : "\xff", (struct hm_bytes){0});
     ((uint8_t *)end.data)[end.size - 1]++; /* the first key after all keys with this prefix */

@@ -6,8 +6,6 @@
 
 #include <string.h>
 
-#define KEY_BYTES 320u /* arena chunk size that fits most keys; small allocations are faster */
-
 bool hm_dns_role_of_scope(const struct hm_name *scope, const char *suffix, struct hm_name *role)
 {
     size_t size = strlen(suffix);
@@ -62,7 +60,7 @@ static bool read_record(const struct hm_module_record *record, const struct hm_n
 bool hm_dns_role_record_find(const struct hm_records *records, const char *zone,
                              struct hm_bytes name, struct hm_dns_role_record *out)
 {
-    HM_AUTO(hm_arena_fini) struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
+    HM_LOCAL(hm_arena, arena);
     struct hm_dns_record_roles roles = roles_of_zone(records, zone);
     struct hm_bytes key = hm_dns_zone_key(&arena, zone, name);
     HM_EACH(roles.items, roles.count, role) {
@@ -104,7 +102,7 @@ bool hm_dns_role_record_changed(const struct hm_records *records, const struct h
 static struct hm_dns_walk walk_role(const struct hm_records *records, const struct hm_name *role,
                                     const char *zone, struct hm_bytes first)
 {
-    HM_AUTO(hm_arena_fini) struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
+    HM_LOCAL(hm_arena, arena);
     struct hm_dns_walk walk = {records, hm_scope_of_role(role->text, HM_DNS_SCOPE_SUFFIX), zone, 0};
     struct hm_bytes key = hm_dns_zone_key(&arena, zone, first);
     walk.place = hm_module_records_after(records, &walk.scope, key);
@@ -280,7 +278,7 @@ bool hm_dns_vhost_address_next(struct hm_dns_walk *approvals, struct hm_dns_vhos
 bool hm_dns_vhost_address_changed(const struct hm_records *records,
                                   const struct hm_change_note *note)
 {
-    HM_AUTO(hm_arena_fini) struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
+    HM_LOCAL(hm_arena, arena);
     struct hm_name role;
     if (hm_name_is(&note->scope, HM_DNS_SCOPE_APPROVALS)) {
         return true;

@@ -73,7 +73,7 @@ static inline void hm_close_variable(const int *fd)
 struct hm_arena {
     struct hm_arena_chunk *chunks; /* newest first */
     size_t used;                   /* bytes allocated from the newest chunk */
-    size_t chunk_bytes;            /* size of new chunks; 0: 4,096 */
+    size_t chunk_bytes;            /* size of new chunks; 0: a default of at most 4,096 */
 };
 
 /* Allocates zeroed memory, aligned for any type and valid until clear or fini. Aborts if out of
