@@ -15,6 +15,9 @@
 #define WAITING_MAX 8192u /* queued jobs at which backpressure starts */
 /* Time to wait for the writer thread; far longer than most changes take. */
 #define EXTRA_WAIT_MS 10u
+/* After a batch, the writer collects further jobs for this long. Otherwise the submitting thread
+ * would wake the writer for each name of a large change, which costs more than writing the name. */
+#define COLLECT_US 200u
 /* Maximum size of a batch whose memory is reused; larger batches are freed. */
 #define BATCH_RETAINED_MAX 64u
 /* Seed for name hashes; any constant works, because collisions are no risk here. */
@@ -51,8 +54,20 @@ struct hm_dns_writer {
     uint64_t last;   /* sequence number of the last job */
     uint64_t done;   /* sequence number of the last finished job; at most `last` */
     uint64_t wanted; /* call `notify_done` after this job; 0: no call */
+    bool is_idle;    /* the thread sleeps until it is signaled */
+    bool is_awaited; /* the submitting thread waits for a job, so the writer must not delay */
     bool ending;
 };
+
+static struct timespec make_deadline(uint64_t us)
+{
+    struct timespec until;
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    uint64_t ns = (uint64_t)until.tv_nsec + us * 1000;
+    until.tv_sec += (time_t)(ns / 1000000000);
+    until.tv_nsec = (long)(ns % 1000000000);
+    return until;
+}
 
 /* ---- writer thread (RCU online) ---- */
 
@@ -128,12 +143,14 @@ static void *run_writer(void *argument)
     pthread_mutex_lock(&writer->lock);
     while (writer->done < writer->last || !writer->ending) {
         if (writer->done == writer->last) {
+            writer->is_idle = true;
             pthread_cond_wait(&writer->ordered, &writer->lock);
             continue;
         }
         struct batch taken = writer->waiting;
         uint64_t last = writer->last;
         writer->waiting = batch;
+        writer->is_awaited = false;
         pthread_mutex_unlock(&writer->lock);
         urcu_qsbr_thread_online();
         write_batch(writer, &taken);
@@ -146,6 +163,10 @@ static void *run_writer(void *argument)
         if (writer->wanted && writer->wanted <= last) {
             writer->wanted = 0;
             writer->notify_done(writer->context);
+        }
+        if (!writer->is_awaited && !writer->ending) {
+            struct timespec until = make_deadline(COLLECT_US);
+            (void)pthread_cond_timedwait(&writer->ordered, &writer->lock, &until);
         }
     }
     pthread_mutex_unlock(&writer->lock);
@@ -161,9 +182,9 @@ struct hm_dns_writer *hm_dns_writer_new(void)
     struct hm_dns_writer *writer = hm_alloc(1, sizeof *writer);
     pthread_condattr_t clock;
     (void)pthread_mutex_init(&writer->lock, NULL);
-    (void)pthread_cond_init(&writer->ordered, NULL);
     (void)pthread_condattr_init(&clock);
     (void)pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
+    (void)pthread_cond_init(&writer->ordered, &clock);
     (void)pthread_cond_init(&writer->written, &clock);
     (void)pthread_condattr_destroy(&clock);
     return writer;
@@ -205,10 +226,13 @@ static struct batch *lock_waiting(struct hm_dns_writer *writer)
 
 static void unlock_waiting(struct hm_dns_writer *writer)
 {
-    if (writer->last++ == writer->done) { /* otherwise the thread is awake already */
+    bool was_idle = writer->is_idle;
+    writer->is_idle = false;
+    writer->last++;
+    pthread_mutex_unlock(&writer->lock);
+    if (was_idle) {
         pthread_cond_signal(&writer->ordered);
     }
-    pthread_mutex_unlock(&writer->lock);
     if (!writer->threaded) {
         struct batch taken = writer->waiting; /* jobs may queue further jobs */
         writer->waiting = (struct batch){0};
@@ -345,19 +369,16 @@ uint64_t hm_dns_writer_last(const struct hm_dns_writer *writer)
 
 bool hm_dns_writer_wait(struct hm_dns_writer *writer, uint64_t order, uint32_t ms)
 {
-    struct timespec until;
     int expired = 0;
     if (!writer->threaded) {
         return true;
     }
-    (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_sec += ms / 1000;
-    until.tv_nsec += (long)(ms % 1000) * 1000000;
-    if (until.tv_nsec >= 1000000000) {
-        until.tv_sec++;
-        until.tv_nsec -= 1000000000;
-    }
+    struct timespec until = make_deadline((uint64_t)ms * 1000);
     HM_SCOPED_LOCK(&writer->lock);
+    if (writer->done < order) {
+        writer->is_awaited = true;
+        pthread_cond_signal(&writer->ordered);
+    }
     while (writer->done < order && !expired) {
         expired = ms == HM_DNS_WRITER_FOR_EVER
                       ? pthread_cond_wait(&writer->written, &writer->lock)
