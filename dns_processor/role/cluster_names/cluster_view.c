@@ -346,7 +346,8 @@ static bool collect_static(void *context, const char *zone, const char *name,
     struct hm_dns_static filed;
     enum hm_dns_file_order order = hm_dns_file_option_of(records, zone).order;
     bool added = order != HM_DNS_FILE_ALONE && collect_added(context, zone, name, arena, out);
-    if (!hm_dns_blocks_find(records, zone, hm_bytes_of_text(name), &value) ||
+    if (order == HM_DNS_FILE_NONE ||
+        !hm_dns_blocks_find(records, zone, hm_bytes_of_text(name), &value) ||
         !hm_dns_static_read(value, arena, &filed)) {
         return added;
     }

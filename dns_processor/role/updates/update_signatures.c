@@ -6,6 +6,7 @@
 #include "core/base/search.h"
 #include "dns_processor/role/zone_records.h"
 
+#include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,9 +29,9 @@ static struct hm_dns_signature signature_of(const struct hm_dns_tsig *tsig,
 
 static uint64_t entry_at(struct hm_bytes entries, size_t at)
 {
-    struct hm_reader in =
-        hm_reader_of((struct hm_bytes){entries.data + at * ENTRY_BYTES, ENTRY_BYTES});
-    return hm_get_u64(&in);
+    uint64_t entry;
+    memcpy(&entry, entries.data + at * ENTRY_BYTES, sizeof entry);
+    return le64toh(entry);
 }
 
 /* Iterates over the records of a second; `text` has its digits. */
