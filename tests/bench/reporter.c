@@ -8,10 +8,11 @@
 #include <unistd.h>
 
 /* Polling intervals. A node that joins or falls behind learns of members without events, so the
- * role also polls until the member list is complete. It polls fast only before admission, because a
- * thousand polling nodes would distort the measurement. */
-#define LOOK_MS     3000
-#define LOOK_OUT_MS 20
+ * role also polls until the member list is complete. The interval is an error in the measured time,
+ * but a thousand nodes that poll fast would distort the measurement, too. After admission, all
+ * nodes therefore share one polling rate: 100 nodes poll every 26 ms, and 1,000 every 251 ms. */
+#define CLUSTER_POLLS_PER_MS 4
+#define JOINING_POLL_MS      20
 
 struct reporter {
     uint64_t members; /* expected number of members */
@@ -62,7 +63,8 @@ static void look(struct hm_module_ctx *ctx, hm_ms now)
         tell("whole\n");
     }
     reporter->whole = whole;
-    hm_module_wake(ctx, whole ? HM_NEVER : now + (total ? LOOK_MS : LOOK_OUT_MS));
+    hm_ms interval_ms = total ? 1 + reporter->members / CLUSTER_POLLS_PER_MS : JOINING_POLL_MS;
+    hm_module_wake(ctx, whole ? HM_NEVER : now + interval_ms);
 }
 
 static enum hm_status start(struct hm_module_ctx *ctx, struct hm_buf *error)
