@@ -15,6 +15,7 @@
 #include <hivemind/sites.h>
 
 #include <jansson.h>
+#include <sodium.h>
 
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +36,8 @@
 /* Interval at which the router inputs are published to workers. */
 #define FIGURES_MS 1000u
 
-/* Polling interval for a running certificate order. */
+/* Polling interval for a running certificate order. Also the minimum interval between the ticks
+ * that changed virtual hosts cause, because each such tick scans all sites. */
 #define ORDER_MS 100u
 
 /* The timeout for writing one of the node's own records, and the interval between attempts. */
@@ -60,6 +62,8 @@ struct hm_feeder {
     struct hm_buf line;
     struct hm_endpoint_counts *counts; /* endpoint statistics; may be NULL */
     struct hm_https https;
+    hm_ms last_tick_at;
+    hm_ms next_tick_at;
     /* The local configuration items that this node publishes (local_config.h). */
     struct own_record local_items;
     struct own_record public_address;
@@ -76,6 +80,13 @@ struct hm_feeder {
  * node per process. */
 static struct hm_feeder *only;
 
+/* Schedules the next tick for time `at`, unless a tick is due earlier. */
+static void advance_tick(struct hm_module_ctx *ctx, hm_ms at)
+{
+    only->next_tick_at = hm_min(only->next_tick_at, at);
+    hm_module_wake(ctx, only->next_tick_at);
+}
+
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     hm_route_builder_note(&only->follow, note);
@@ -85,7 +96,12 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
         only->https.shown = only->https.version = 0;
     }
     if (only->https.secret.look_at == 0) {
-        hm_module_wake(ctx, hm_module_now(ctx));
+        advance_tick(ctx, hm_module_now(ctx));
+    } else if (note->kind == HM_CHANGE_VHOST) {
+        /* A new site may need a certificate. The random delay keeps the nginx nodes from all
+         * claiming the order together. */
+        hm_ms soon = hm_module_now(ctx) + randombytes_uniform(ORDER_MS);
+        advance_tick(ctx, hm_max(soon, only->last_tick_at + ORDER_MS));
     }
 }
 
@@ -305,7 +321,10 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (only->https.writer->changes.size) {
         only->sink.changed(only->sink.context);
     }
-    hm_module_wake(ctx, now + (only->https.order.directory[0] ? ORDER_MS : FIGURES_MS));
+    bool is_ordering = only->https.order.write || only->https.order.directory[0];
+    only->last_tick_at = now;
+    only->next_tick_at = now + (is_ordering ? ORDER_MS : FIGURES_MS);
+    hm_module_wake(ctx, only->next_tick_at);
 }
 
 static const struct hm_request_type requests[] = {

@@ -32,7 +32,7 @@ if nginx_module
     {'name': 'nginx_cluster', 'script': files('nginx_cluster.py'), 'args': [ngx_hivemind, one_node, hivemind],
      'suite': 'plain', 'timeout': 180, 'priority': 1},
     {'name': 'nginx_orders', 'script': files('nginx_cluster.py'), 'args': [ngx_hivemind, one_node, hivemind, 'orders'],
-     'suite': 'plain', 'timeout': 180, 'priority': 1},
+     'suite': 'plain', 'timeout': 300, 'priority': 1},
     {'name': 'nginx_revoked', 'script': files('nginx_revoked.py'), 'args': [ngx_hivemind], 'suite': 'plain_full',
      'timeout': 600},
   ]

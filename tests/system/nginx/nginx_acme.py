@@ -196,6 +196,25 @@ def check_other_directory(nginx, other, cluster, ports, pages):
     assert "planted" not in events(nginx)
 
 
+def check_prompt_order(cluster, ports, pages):
+    """The order for a new site does not wait for the periodic tick. That tick is due one second after the previous certificate
+    has arrived."""
+    numbers = itertools.count()
+
+    def order_directories():
+        return set(pathlib.Path("/dev/shm").glob("hivemind-acme-*"))
+
+    def time_until_order():
+        site, before, start = f"prompt{next(numbers)}.example", order_directories(), time.monotonic()
+        cluster.publish(f"web {ports[0]} shop.example prompt {ports[1]} {site}")
+        until("the order starts", lambda: order_directories() - before)
+        seconds = time.monotonic() - start
+        until("the site has a certificate", lambda: pages(site) == [str(ports[1])] * 2)
+        return seconds
+
+    until("an order starts within 0.4 s", lambda: time_until_order() < 0.4, 60)  # a busy machine needs several attempts
+
+
 def check_greedy(nginx, cluster, ports, https, pages):
     """The authority of one zone has no certificates for the sites of another one."""
     maker = nginx_https.Authority(nginx.dir / "greedy")
@@ -325,6 +344,7 @@ def test_orders(nginx, cluster, ports):
         other.start()
 
         check_other_directory(nginx, other, cluster, ports, pages)
+        check_prompt_order(cluster, ports, pages)
 
         # Who interrupts the end of the account leaves no key behind.
         waits = nginx.dir / "waits"
@@ -384,6 +404,10 @@ def test_orders(nginx, cluster, ports):
             assert "new ACME account" in said, said
         cluster.publish(f"web {ports[0]} shop.example lone {ports[1]} lone.example")
         until("who lacks uacme is told", lambda: re.search("^lone.example .*uacme is not installed", https("list"), re.M))
+        # An order for this site would occupy a node while the CA is paused below.
+        until("the other nginx has the site", lambda: "lone.example" in https("list", to=other))
+        cluster.publish(f"web {ports[0]} shop.example")
+        until("the site is withdrawn", lambda: all("lone.example" not in https("list", to=one) for one in (nginx, other)))
         (nginx.dir / "uacme").chmod(0o755)
 
         # A reload, and the end of the node that orders.
