@@ -38,7 +38,10 @@ def find_fields(reader, layout, found):
     for macro, kind, most in layout:
         start = reader.at
         if macro != "FIELD":
-            for _ in range(reader.varint() if macro == "LIST" else 1):
+            count = reader.varint() if macro == "LIST" else 1
+            if macro == "LIST" and count > len(reader.data) - reader.at:
+                raise IndexError("the list has more items than the value has bytes")
+            for _ in range(count):
                 item = reader.at
                 find_fields(reader, LAYOUTS[kind], found)
                 if macro == "LIST":
