@@ -29,7 +29,7 @@ def read_layouts():
     return layouts
 
 
-LAYOUTS = {kind: [("FIELD", kind, 0)] for kind in ("id", "name", "addr", "bytes")} | read_layouts()  # fields can be list items
+LAYOUTS = read_layouts() | {kind: [("FIELD", kind, 0)] for kind in ("id", "name", "addr", "bytes")}  # fields can be list items
 UNTAGGED_RECORDS = ["pool_order", "dc_record", "dc_offers"]  # record values without a kind and a size
 
 
