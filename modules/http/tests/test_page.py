@@ -234,6 +234,17 @@ def test_reboot_is_not_a_failure(node, browser):
     assert browser.text("#verdict").startswith("Healthy") and "failed" not in browser.text("main").lower(), browser.text("main")
 
 
+@with_page(company)
+def test_event_that_arrives_twice_stays_in_the_timeline(node, browser):
+    """The page can receive an event both from the stream and from a request that was in progress."""
+    browser.until("$('link').innerText == 'live'")
+    known = browser.run("newest()")
+    node.shut_down("web-2")
+    browser.until("$('timeline').innerText.includes('web-2 was shut down')", 10)
+    browser.run(f"readEvents({known + 1}).then(() => {{ derive(); show(); }})")
+    assert "web-2 was shut down" in browser.text("#timeline"), browser.text("#timeline")
+
+
 def three(node):
     """Machines as `hivemind init` and `join` make them, each with an nginx, of which one has died."""
     for i in (1, 2, 3):
