@@ -6,6 +6,7 @@ import contextlib
 import http.client
 import os
 import pathlib
+import re
 import subprocess
 import tarfile
 import threading
@@ -13,18 +14,24 @@ import threading
 import places
 import rights
 from cluster import BUILD, Cluster, main, until
+from paths import ROOT
 from test_containers import reader, services
 from test_recipes import PODMAN, UNPACKED, unpack
 
+GUIDE = (ROOT / "docs/how-to/containers.md").read_text()
 TABLES = ("iptables", "libip6tc2")  # by which both lead published ports into containers
 PACKAGES = {"docker": ("docker.io", "containerd", "runc", *TABLES),
             "podman": ("podman", "conmon", "crun", "containernetworking-plugins", "golang-github-containers-common",
                        "golang-github-containers-image", "libgpgme11", "libassuan0", "libsubid4", "libyajl2", *TABLES)}
+# Podman's default network stack, which has a DNS server for user-defined networks.
+PODMAN_WITH_DNS = ("netavark", "aardvark-dns", *PACKAGES["podman"])
 DAEMONS = {"docker": ["dockerd"], "podman": ["podman", "system", "service", "--time=0"]}
 SOCKETS = {"docker": "/run/docker.sock", "podman": "/run/podman/podman.sock"}
 ADDRESS = "10.9.0.1"
 SITE = "shop.corp.internal"
 RESOLVER = "10.9.0.2"  # for outside names
+OUTSIDE_NAMES = ("--host-record=outside.example,192.0.2.1", "--local=/#/")
+DNS_OPTIONS = re.search(r"`(--dns .*?)`", GUIDE)[1].replace("10.0.0.11", ADDRESS).replace("10.0.0.1", RESOLVER).split()
 SETTINGS = f"control: {{bootstrap: true}}\ndns: {{listen: [{ADDRESS}], zones: [{{name: corp.internal}}]}}\n"
 # At the stop signal it takes no new requests, and finishes those that it has.
 APPLICATION = """
@@ -68,7 +75,7 @@ def daemon(directory, *command):
         process.wait()
 
 
-def unpack_engine(stack, name, directory):
+def unpack_engine(stack, name, packages, directory):
     """The engine's files appear where they belong, for this test alone. What it writes is in memory."""
     def mount(kind, place, *options):
         run("mount", "-t", kind, "none", place, *options)
@@ -76,7 +83,7 @@ def unpack_engine(stack, name, directory):
     for place in "/etc", "/usr":
         for part in "changes", "work":
             (directory / f"{part}{place}").mkdir(parents=True)
-        mount("overlay", place, "-o", f"lowerdir={UNPACKED}/{PACKAGES[name][0]}{place}:{place},"
+        mount("overlay", place, "-o", f"lowerdir={UNPACKED}/{packages[0]}{place}:{place},"
               f"upperdir={directory}/changes{place},workdir={directory}/work{place}")
     for place in "/run", "/var/lib":
         mount("tmpfs", place)
@@ -101,12 +108,14 @@ def make_image(name, directory):
 
 
 @contextlib.contextmanager
-def machine(name):
+def machine(name, packages=None):
     """A machine with this engine, a node, nginx and the reader of labels; the node."""
+    packages = packages or PACKAGES[name]
     if not os.environ.get("HIVEMIND_INSIDE"):
         rights.needs("machines")
         try:
-            unpack(*PACKAGES[name])
+            for needed in *PACKAGES.values(), PODMAN_WITH_DNS:  # all later tests also run without a network
+                unpack(*needed)
         except subprocess.CalledProcessError as error:
             rights.skip(f"packages cannot be downloaded: {error.stderr.decode()}")
     places.enter(processes=True)
@@ -115,7 +124,7 @@ def machine(name):
         stack.callback(net.close)
         net.add(f"{ADDRESS}/24")
         net.add(f"{RESOLVER}/24")
-        unpack_engine(stack, name, cluster.dir)
+        unpack_engine(stack, name, packages, cluster.dir)
         stack.enter_context(daemon(cluster.dir, *DAEMONS[name]))
         until("the engine answers", lambda: os.path.exists(SOCKETS[name]))
         make_image(name, cluster.dir)
@@ -184,19 +193,39 @@ def test_docker():
     check_engine("docker")
 
 
-def test_containers_resolve_cluster_names():
-    """With the DNS servers in the order of docs/how-to/containers.md, on the default bridge and on a network like Compose's."""
-    with machine("docker") as node, daemon(
-            node.dir, "/usr/sbin/dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--pid-file=", "--no-resolv", "--no-hosts",
-            "--bind-interfaces", f"--listen-address={RESOLVER}", "--host-record=outside.example,192.0.2.1", "--local=/#/"):
-        run("docker", "network", "create", "corp_default")
+def run_dnsmasq(node, address, *options):
+    return daemon(node.dir, "/usr/sbin/dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--pid-file=", "--no-resolv",
+                  "--no-hosts", "--bind-interfaces", f"--listen-address={address}", *options)
 
-        def resolve(network, name):
-            return subprocess.run(["docker", "run", "--rm", "--network", network, "--dns", ADDRESS, "--dns", RESOLVER, "-v", "/usr:/usr:ro",
-                                   "empty", "/usr/bin/getent", "hosts", name], capture_output=True, text=True, check=False).stdout.split()[:1]
+
+def check_name_resolution(engine, network, options):
+    """A container on this network must resolve a cluster name and an outside name."""
+    def resolve(name):
+        return subprocess.run([engine, "run", "--rm", "--network", network, *options, "-v", "/usr:/usr:ro",
+                               "empty", "/usr/bin/getent", "hosts", name], capture_output=True, text=True, check=False).stdout.split()[:1]
+    for name, address in ("web-1.host.corp.internal", ADDRESS), ("outside.example", "192.0.2.1"):
+        until(f"{name} resolves on {network}", lambda name=name, address=address: resolve(name) == [address])
+
+
+def test_containers_resolve_cluster_names():
+    """With the DNS servers of docs/how-to/containers.md, on the default bridge and on a network like Compose's."""
+    with machine("docker") as node, run_dnsmasq(node, RESOLVER, *OUTSIDE_NAMES):
+        run("docker", "network", "create", "corp_default")
         for network in "bridge", "corp_default":
-            for name, address in ("web-1.host.corp.internal", ADDRESS), ("outside.example", "192.0.2.1"):
-                until(f"{name} resolves on {network}", lambda query=(network, name), address=address: resolve(*query) == [address])
+            check_name_resolution("docker", network, DNS_OPTIONS)
+
+
+def test_podman_containers_resolve_cluster_names():
+    """The default network uses the DNS servers of docs/how-to/containers.md. A network like Compose's uses the machine's
+    resolver."""
+    with machine("podman", PODMAN_WITH_DNS) as node, run_dnsmasq(node, RESOLVER, *OUTSIDE_NAMES):
+        check_name_resolution("podman", "podman", DNS_OPTIONS)
+        run("podman", "network", "create", "corp_default")
+        resolver_file = pathlib.Path("/etc/resolv.conf")
+        resolver_file.unlink(missing_ok=True)  # /etc is an overlay, but a link could point to a file of the real machine
+        resolver_file.write_text("nameserver 127.0.0.1\n", encoding="ascii")
+        with run_dnsmasq(node, "127.0.0.1", f"--server=/corp.internal/{ADDRESS}", f"--server={RESOLVER}"):
+            check_name_resolution("podman", "corp_default", [])
 
 
 def test_podman():
