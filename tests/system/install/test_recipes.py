@@ -3,6 +3,7 @@ IP addresses are changed."""
 
 import contextlib
 import http.client
+import http.server
 import json
 import os
 import pathlib
@@ -19,12 +20,14 @@ import time
 
 import acme
 import debian
+import dns_provider
 import machine
 from cluster import main, until
 from dnsquery import A, NOERROR, ask
 from installed import install
 from paths import ROOT
-from rights import skip
+from rights import needs, skip
+from test_alerts import Webhook
 
 DOCS = ROOT / "docs"
 UNPACKED = machine.BUILD / "unpacked"
@@ -59,6 +62,8 @@ def fetch_packages(*packages):
 # Packages that single recipes need.
 NEEDED = {"test_quick_start": ("curl", "bind9-dnsutils"),
           "test_https": ("certbot",),
+          "test_certbot_dns_provider": ("certbot", "python3-certbot-dns-cloudflare"),
+          "test_alerts": ("curl", "sudo"),
           "test_ansible": ("ansible-core", "openssh-server", "openssh-client", "sudo"),
           "test_container": ("podman",),
           "test_nginx_container": ("podman",),
@@ -332,6 +337,97 @@ def test_https():
             "openssl s_client -connect 10.9.0.1:443 -servername shop.example.org </dev/null 2>&1", check=False).stdout)
         said = one.run("hivemind doctor", check=False).stdout
         assert "nginx on m1 presents a different certificate" in said and "nginx on m2" not in said, said
+
+
+def fetch_certificate(host, site, trust):
+    """Returns the certificate that nginx presents in DER format, or None if it is not valid for the site."""
+    with contextlib.suppress(ssl.SSLError), socket.create_connection((host.address, 443), 5) as plain, \
+            trust.wrap_socket(plain, server_hostname=site) as secure:
+        return secure.getpeercert(binary_form=True)
+    return None
+
+
+def test_certbot_dns_provider():
+    """certbot runs on a control node without nginx, and the domain is not a zone of the cluster."""
+    needs("pebble")
+    site = "shop.example.org"
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("certbot-dns-provider"))
+        provider = stack.enter_context(dns_provider.Provider("example.org"))
+        control, proxy, plain = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2, 3)]
+        install(control)
+        install(proxy, "nginx")
+        install(plain)
+        proxy.write("/etc/nginx/conf.d/web.conf", WEB % (8080, "the shop"))
+        control.run("hivemind init --zone corp.internal")
+        for host, roles in (proxy, "host,nginx"), (plain, "host"):
+            host.run(f"hivemind join --role {roles} " + control.run("hivemind token create").stdout)
+        control.run("sed -i '/^dns:/a\\  vhosts_allow: [corp.internal, example.org]' /etc/hivemind/hivemind.yaml; systemctl reload hivemind")
+        until("the site is allowed", lambda: proxy.run(f"hivemind announce shop 8080 --vhost {site}", check=False).returncode == 0)
+        take_packages(control)
+        control.run(recipe.next("sh"), timeout=400)
+        provider.configure_certbot(control)
+        control.run("umask 077; cat >/etc/letsencrypt/cloudflare.ini", text=recipe.next("ini").replace("TOKEN", dns_provider.TOKEN))
+        trust = ssl.create_default_context(cadata=provider.fetch_root())
+
+        def await_certificate():
+            """Waits until nginx presents certbot's current certificate, and returns the certificate."""
+            current = ssl.PEM_cert_to_DER_cert(control.run("cat /etc/letsencrypt/live/example.org/cert.pem").stdout)
+            for name in site, "example.org":
+                until(f"nginx has the certificate of {name}", lambda name=name: fetch_certificate(proxy, name, trust) == current)
+            assert fetch_securely(proxy, site, trust) == (200, "the shop") and not provider.records
+            return current
+
+        recipe.run(control)
+        first = await_certificate()
+        assert {line.split()[0] for line in recipe.run(control).splitlines()[1:]} == {"example.org", "*.example.org"}
+        recipe.run(control)
+        assert await_certificate() == first, "a dry run changes nothing"
+
+        # The timer's unit renews the certificate as soon as it is due. The hook then runs in the unit's environment.
+        control.run("systemctl is-enabled certbot.timer")
+        control.run("echo 'force-renewal = true' >>/etc/letsencrypt/cli.ini; systemctl start certbot.service", timeout=120)
+        assert await_certificate() != first
+
+        # The prerequisites exclude a node that has only the host role.
+        plain.write("/root/site.pem", control.run("cd /etc/letsencrypt/live/example.org; cat fullchain.pem privkey.pem").stdout)
+        done = plain.run("hivemind https add /root/site.pem", check=False)
+        assert done.returncode == 1 and "not allowed" in done.stderr, done
+
+
+def test_alerts():
+    """The unit runs on a node that has only the host role, and resumes after a restart of the node and after a reboot."""
+    with contextlib.ExitStack() as stack:
+        recipe = stack.enter_context(Recipe("alerts"))
+        webhook = stack.enter_context(http.server.HTTPServer((machine.GATEWAY, 0), Webhook))
+        webhook.received = []
+        threading.Thread(target=webhook.serve_forever, daemon=True).start()
+        stack.callback(webhook.shutdown)
+        control, sender = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2)]
+        install(control)
+        take_packages(sender)
+        install(sender, "curl", "sudo")
+        control.run("hivemind init")
+        sender.run("hivemind join --role host " + control.run("hivemind token create").stdout)
+        sender.write("/usr/local/bin/hivemind-alert",
+                     recipe.next("sh").replace("https://hooks.example.org", f"http://{machine.GATEWAY}:{webhook.server_port}"))
+        sender.run("chmod +x /usr/local/bin/hivemind-alert")
+        sender.write("/etc/systemd/system/hivemind-alerts.service", recipe.next("ini"))
+        recipe.run(sender)
+        steps = list(zip(recipe.next("sh").splitlines(), map(json.loads, recipe.next("json").splitlines()), strict=True))
+
+        def check_alerts(host):
+            for command, example in steps:
+                webhook.received.clear()
+                host.run(command)
+                until(f"the webhook receives {example['kind']}", lambda: webhook.received)
+                assert [{**event, "time": example["time"]} for event in webhook.received] == [example], webhook.received
+
+        check_alerts(sender)
+        sender.run("systemctl restart hivemind")
+        check_alerts(control)
+        sender.reboot()
+        check_alerts(control)
 
 
 def test_ansible():
