@@ -23,6 +23,8 @@ if nginx_module
      'is_parallel': false},
     {'name': 'networks_full', 'script': files('test_networks.py'), 'suite': 'plain_full', 'timeout': 2400,
      'is_parallel': false},
+    {'name': 'reboots_full', 'script': files('test_reboots.py'), 'suite': 'plain_full', 'timeout': 600,
+     'is_parallel': false},
     # Tests the packages that `./build.sh deb` has made.
     {'name': 'packages', 'script': files('test_packages.py'), 'suite': 'plain', 'timeout': 400, 'is_parallel': false,
      'priority': -1, 'args': ['test_life_of_a_package', 'test_removal_never_breaks_nginx', 'test_tarball']},
