@@ -26,17 +26,26 @@ static bool has_scheme(const ngx_http_upstream_t *upstream, const char *scheme)
     return hm_text_is((struct hm_bytes){upstream->schema.data, upstream->schema.len}, scheme);
 }
 
-bool ngx_http_hivemind_select_backend_tls(ngx_http_upstream_t *upstream, bool uses_tls)
+ngx_int_t ngx_http_hivemind_select_backend_tls(ngx_http_request_t *r, bool uses_tls)
 {
+    ngx_http_upstream_t *upstream = r->upstream;
     if (upstream->ssl == uses_tls || !has_scheme(upstream, "http://")) {
-        return false;
+        return NGX_DECLINED;
     }
-    /* nginx creates a context only for a location that may use https://. */
+    /* nginx creates a context only for a location that may use https://. The request gets a copy of
+     * the location's settings, because some versions of nginx use TLS for every request of a
+     * location that has a context. */
     if (upstream->conf->ssl == NULL || upstream->conf->ssl->ctx == NULL) {
-        upstream->conf->ssl = ngx_hivemind_conf_of((ngx_cycle_t *)ngx_cycle)->backend_tls;
+        ngx_http_upstream_conf_t *copy = ngx_palloc(r->pool, sizeof *copy);
+        if (copy == NULL) {
+            return NGX_ERROR;
+        }
+        *copy = *upstream->conf;
+        copy->ssl = ngx_hivemind_conf_of((ngx_cycle_t *)ngx_cycle)->backend_tls;
+        upstream->conf = copy;
     }
     upstream->ssl = uses_tls;
-    return true;
+    return NGX_OK;
 }
 
 #else
@@ -46,9 +55,9 @@ ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf)
     return NGX_OK;
 }
 
-bool ngx_http_hivemind_select_backend_tls(ngx_http_upstream_t *upstream, bool uses_tls)
+ngx_int_t ngx_http_hivemind_select_backend_tls(ngx_http_request_t *r, bool uses_tls)
 {
-    return false;
+    return NGX_DECLINED;
 }
 
 #endif

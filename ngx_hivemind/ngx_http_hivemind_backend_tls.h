@@ -14,5 +14,6 @@
 ngx_int_t ngx_http_hivemind_create_backend_tls(ngx_conf_t *cf);
 
 /* Selects TLS or plain HTTP for the next try of a location with `proxy_pass http://`. Has no effect
- * on other protocols, such as FastCGI. Returns true if the scheme has changed. */
-bool ngx_http_hivemind_select_backend_tls(ngx_http_upstream_t *upstream, bool uses_tls);
+ * on other protocols, such as FastCGI. Returns NGX_OK if the scheme has changed, NGX_DECLINED if it
+ * has not, or NGX_ERROR if memory is exhausted. The try must not proceed after an error. */
+ngx_int_t ngx_http_hivemind_select_backend_tls(ngx_http_request_t *r, bool uses_tls);

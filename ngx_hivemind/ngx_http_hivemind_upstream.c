@@ -187,28 +187,33 @@ static uint64_t kind_of_connection(ngx_http_request_t *r)
 }
 
 /* Applies the settings of the target's service to the next try. They are read for each try, because
- * a waiting request learns them only when the service has an instance. Returns true, and sets
- * `cookie`, if sessions are sticky. */
-static bool apply_service_settings(struct request *request, struct ngx_http_hivemind_cookie *cookie)
+ * a waiting request learns them only when the service has an instance. Sets `is_sticky` and
+ * `cookie` if sessions are sticky. Returns NGX_ERROR if memory is exhausted. */
+static ngx_int_t apply_service_settings(struct request *request, bool *is_sticky,
+                                        struct ngx_http_hivemind_cookie *cookie)
 {
     struct ngx_hivemind_peer *peer = &request->peer;
     ngx_http_request_t *r = request->r;
     struct hm_bytes sticky = request->conf->sticky;
     request->has_rules |= hm_table_details(&ngx_hivemind_table).has_rules;
     if (!request->has_rules && sticky.size == 0) {
-        return false;
+        return NGX_OK;
     }
     const struct hm_site *service = ngx_http_hivemind_find_service(&peer->target.service);
     bool uses_tls = hm_site_setting(service, HM_BACKEND_HTTPS_TAG).size;
     sticky = sticky.size ? sticky : hm_site_setting(service, HM_STICKY_TAG);
-    if (ngx_http_hivemind_select_backend_tls(r->upstream, uses_tls)) {
+    ngx_int_t selected = ngx_http_hivemind_select_backend_tls(r, uses_tls);
+    if (selected == NGX_ERROR) {
+        return NGX_ERROR;
+    }
+    if (selected == NGX_OK) {
         peer->kind = kind_of_connection(r);
     }
-    bool is_sticky =
+    *is_sticky =
         ngx_http_hivemind_make_cookie(sticky, &peer->target.service, peer->has_path_route, cookie);
     peer->target.cookie =
-        is_sticky ? ngx_http_hivemind_read_cookie(r, request->conf->cookie_header, cookie) : 0;
-    return is_sticky;
+        *is_sticky ? ngx_http_hivemind_read_cookie(r, request->conf->cookie_header, cookie) : 0;
+    return NGX_OK;
 }
 
 static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
@@ -217,7 +222,10 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     struct ngx_hivemind_peer *peer = &request->peer;
     struct hm_table_endpoint endpoint;
     struct ngx_http_hivemind_cookie cookie;
-    bool is_sticky = apply_service_settings(request, &cookie);
+    bool is_sticky = false;
+    if (apply_service_settings(request, &is_sticky, &cookie) != NGX_OK) {
+        return NGX_ERROR;
+    }
     enum hm_status status = ngx_hivemind_choose(peer, &endpoint);
     if (status != HM_OK) {
         if (begin_wait(pc, request)) {
