@@ -100,6 +100,11 @@ class GeneratedProxy(Proxy):
         self.process.send_signal(signal.SIGHUP)
         until("the old worker and node have exited", lambda: (self.dir / "log").read_text().count("exited with") >= ended + 2)
 
+    def count_waits(self):
+        """Returns the number of requests that have had to wait for an instance."""
+        metrics = self.get("hivemind.localhost", Accept="text/plain")
+        return int(re.search(r"^hivemind_nginx_waits_total (\d+)", metrics, re.M)[1])
+
     def cookie(self, host, path="/", **headers):
         """Returns the Set-Cookie header of a successful response, or None."""
         assert self.get(host, path, **headers).startswith("200")
@@ -178,7 +183,11 @@ def test_backend_https():
 
         # The table has no settings for a service without instances, so a waiting request must read them later.
         assert host.ask("withdraw", "shop").returncode == 0
+        until("nginx has removed the instance", lambda: f":{port}" not in proxy.get("hivemind.localhost"))
+        assert proxy.get(WIKI) == "200 plain /", "other services keep plain HTTP when no service has settings any more"
+        waits = proxy.count_waits()
         waiting = proxy.send(f"GET / HTTP/1.0\r\nHost: {SHOP}\r\n\r\n", source="127.0.0.1")
+        until("the request waits", lambda: proxy.count_waits() > waits)
         announce(host, "shop", port, "--vhost", SHOP, "--backend-https")
         assert waiting.makefile().read().endswith("tls /")
 
@@ -227,6 +236,8 @@ def test_conflicts():
         assert conflicts() == {"h1": "sticky=z"} and proxy.cookie(SHOP).startswith("z=")
         announce(two, "shop", ports[1], "--vhost", SHOP, "--sticky=y")
         assert conflicts() == {"h0": "sticky=y"} and proxy.cookie(SHOP).startswith("y=")
+        announce(one, "shop", ports[0], "--vhost", SHOP, "--sticky=x")
+        assert conflicts() == {"h1": "sticky=x"} and proxy.cookie(SHOP).startswith("x="), "the value decides, not the host"
         announce(one, "shop", ports[0], "--vhost", SHOP, "--route=/x=b", "--route=/y=b")
         announce(two, "shop", ports[1], "--vhost", SHOP, "--route=/x=a")
         assert conflicts() == {"h0": "route=/x=a", "h1": "route=/y=b"}
@@ -325,10 +336,11 @@ def test_http2_and_websocket_timeout():
 
         websocket = proxy.send(f"GET / HTTP/1.1\r\nHost: {SHOP}\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n", source="127.0.0.1")
         assert websocket.recv(1000).startswith(b"HTTP/1.1 101")
-        assert proxy.get(SHOP, "/silent") == "504", "other requests keep proxy_read_timeout"
-        websocket.sendall(b"still open\n")
-        start = time.monotonic()
-        assert websocket.recv(1000) == b"still open\n"
+        for _ in range(2):  # the second request starts when the WebSocket certainly has its own timeout
+            assert proxy.get(SHOP, "/silent") == "504"
+            websocket.sendall(b"still open\n")
+            start = time.monotonic()
+            assert websocket.recv(1000) == b"still open\n", "other requests must time out before the WebSocket"
         assert websocket.recv(1000) == b"" and time.monotonic() - start > 5
 
 

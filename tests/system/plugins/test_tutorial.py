@@ -69,7 +69,7 @@ def test_the_tutorial_works_as_written():
     assert not re.search(r"\.(c|h|def):\d+:\d+: warning", output), output
     for lines, text in zip(expected, output.split(SEPARATOR)[:-1], strict=True):
         for line in lines:
-            assert line in text, (line, text)
+            assert re.search(rf"(?<!\w){re.escape(line)}(?!\w)", text), (line, text)
 
 
 if __name__ == "__main__":
