@@ -9,8 +9,8 @@
 /* Most arenas live for one function call. glibc serves requests of up to 1,032 bytes from a cache
  * of the calling thread, without the lock that all threads share. */
 #define FIRST_CHUNK_BYTES 1008u
-#define CHUNK_BYTES 4096u
-#define ALIGNMENT   16u
+#define CHUNK_BYTES       4096u
+#define ALIGNMENT         16u
 
 struct hm_arena_chunk {
     struct hm_arena_chunk *older;
