@@ -270,6 +270,7 @@ do_test() {
     --integration) packages+=" $integration" ;;
     --full)
         packages+=" $integration lintian"
+        if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
         npm=$(command -v npm) || packages+=' npm' # npm may be installed without Debian's package
         ;;
     *) usage_error "test: unknown tier \"$*\"; use --integration, --full, or no option for the quick tests" ;;

@@ -12,6 +12,7 @@
 #
 # A test that needs the machine to itself sets `is_parallel: false`.
 fewer_rights = find_program('fewer_rights.sh') # wraps C and shell tests; main() of cluster.py applies it to Python tests
+exe_wrapper = files('exe_wrapper.sh')
 python_test = find_program('python.sh')
 
 # The lists to which the folders of tests/ and modules/NAME/tests/ add their tests.

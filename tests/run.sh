@@ -3,7 +3,7 @@
 #
 #   (no option)    quick: house rules, unit tests, Raft scenarios, a few simulation seeds, a smoke test with real processes
 #   --integration  sanitizers, system tests, packages, more simulation seeds, the fuzzers' corpora
-#   --full         both of these, the long tests, and fuzzing for new inputs
+#   --full         both of these, the long tests, the unit tests for arm64, and fuzzing for new inputs
 #
 # Each rule, build, test program and fuzzer counts as one test. The last line is `N passed, N failed`.
 set -uo pipefail
@@ -227,6 +227,7 @@ integration_tests() {
         step "nginx without CAP_SYS_ADMIN" meson test -C build --no-rebuild --logbase fewer-rights --timeout-multiplier 3 \
             --print-errorlogs --wrapper "$PWD/tests/fewer_rights.sh" nginx nginx_cluster
     fi
+    if [ "$tier" = full ] && [ "$(uname -m)" != aarch64 ]; then step "test arm64" tests/arm64.sh; fi
     retry_failed
 }
 

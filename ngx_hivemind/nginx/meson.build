@@ -8,6 +8,8 @@ endif
 nginx_module = false
 if get_option('b_sanitize') != 'none' or get_option('fuzz')
   message('nginx module: not in a build with sanitizers')
+elif meson.is_cross_build()
+  message('nginx module: not in a cross build, because the configure script of nginx probes the build machine')
 elif not import('fs').exists(nginx_src / 'src/core/nginx.h')
   message('nginx module: no nginx sources in ' + nginx_src + ' (package nginx-dev)')
 else

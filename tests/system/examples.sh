@@ -6,16 +6,16 @@ set -euo pipefail
 export PATH=$PATH:/usr/sbin
 export LSAN_OPTIONS=intercept_tls_get_addr=0 # as in cluster.py
 
-hivemind=$(realpath "$1")
+hivemind=("$(dirname "$0")/../exe_wrapper.sh" "$(realpath "$1")")
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
-"$hivemind" keygen --cluster "$place"
+"${hivemind[@]}" keygen --cluster "$place"
 if [ $# = 2 ]; then
     count=0
     cp -r "$2" "$place/examples"
     for file in "$place"/examples/*.yaml "$place"/examples/*/*.yaml; do
         sed -i "s|/etc/hivemind/|$place/|; s|/tmp/hivemind-demo/|$place/|" "$file"
-        "$hivemind" check-config "$file"
+        "${hivemind[@]}" check-config "$file"
         count=$((count + 1))
     done
     [ "$count" -ge 4 ]
