@@ -33,6 +33,8 @@ static bool claim_slot(struct hm_endpoint_count *place, uint64_t had, uint64_t k
                                      __ATOMIC_RELAXED)) {
         return false;
     }
+    /* A reader that sees any of the following stores must also see that the key has changed. */
+    __atomic_thread_fence(__ATOMIC_RELEASE);
     place->service = *service;
     place->addr = *addr;
     place->used_at = now;
@@ -139,6 +141,8 @@ static bool sum_up(const struct hm_endpoint_counts *counts, size_t at,
 {
     uint64_t key = load_number(&counts->places[at].key);
     *sum = counts->places[at];
+    /* Completes the copy before the key is read again. Pairs with the fence in claim_slot. */
+    __atomic_thread_fence(__ATOMIC_ACQUIRE);
     if (key <= CHANGING || load_number(&counts->places[at].key) != key) {
         return false;
     }
