@@ -3,6 +3,7 @@
 #include "dns_processor/server/server.h"
 #include "dns_processor/server/socket.h"
 #include "tests/unit/dns/dns_fixture.h"
+#include "tests/unit/process_name.h"
 #include "tests/unit/test.h"
 
 #include <arpa/inet.h>
@@ -465,8 +466,8 @@ static void assert_in_use(struct running *running, const struct hm_addr *addr, c
     assert_int_equal(hm_dns_server_start(&config, &error, &other), HM_BUSY);
     hm_put_u8(&error, 0);
     snprintf(wanted, sizeof wanted,
-             "%s %s is in use by test_dns_server (pid %d); set dns.listen to choose the addresses",
-             protocol, hm_addr_format(addr, address), (int)getpid());
+             "%s %s is in use by %s (pid %d); set dns.listen to choose the addresses", protocol,
+             hm_addr_format(addr, address), test_process_name(), (int)getpid());
     assert_string_equal((const char *)error.data, wanted);
     hm_buf_fini(&error);
 }

@@ -67,11 +67,17 @@ static void write_program(char path[], int reported)
 
 TEST(test_hanging_command)
 {
-    char path[] = "/tmp/hivemind-XXXXXX";
+    char path[] = "/tmp/hivemind-XXXXXX", byte;
+    int ends[2];
     struct hm_module_runner *runner = hm_module_runner_new(NULL, 1, 2);
-    write_program(path, STDOUT_FILENO);
+    assert_int_equal(pipe(ends), 0);
+    write_program(path, ends[1]);
     const struct hm_module_command hangs = {.path = path};
     assert_int_equal(hm_module_runner_run(runner, &hangs), HM_OK);
+    /* Under qemu-user, posix_spawn returns before the child has created its process group. */
+    close(ends[1]);
+    assert_int_equal(read(ends[0], &byte, 1), 1);
+    close(ends[0]);
     node.now = 3599000;
     assert_int_equal(hm_module_runner_run(runner, &(struct hm_module_command){.path = "/bin/true"}),
                      HM_OK);

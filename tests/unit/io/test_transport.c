@@ -1,6 +1,7 @@
 /* Tests two transports on loopback: message delivery, refusals and notifications. */
 #include "core/io/transport_internal.h"
 #include "tests/unit/io/transport_world.h"
+#include "tests/unit/process_name.h"
 
 TEST(test_datagrams_both_ways)
 {
@@ -485,7 +486,7 @@ TEST(test_port_in_use_names_its_holder)
     start(&world, &world.a, &ours, NULL);
     assert_int_equal(hm_sockets_open(&world.a.addr, &second, &error), HM_EXISTS);
     hm_put_u8(&error, 0);
-    snprintf(wanted, sizeof wanted, "is in use by test_transport (pid %d)", (int)getpid());
+    snprintf(wanted, sizeof wanted, "is in use by %s (pid %d)", test_process_name(), (int)getpid());
     assert_non_null(strstr((char *)error.data, wanted));
     hm_buf_fini(&error);
     world_fini(&world);
