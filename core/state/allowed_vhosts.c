@@ -67,8 +67,8 @@ static bool is_named(const struct hm_allowed *allowed, struct hm_bytes key)
 static bool is_vhost(struct hm_bytes key)
 {
     return hm_name_is_vhost(key) &&
-           !HM_FIND(key.data, key.size, endorsement,
-                    *endorsement <= ' ' || (*endorsement >= 'A' && *endorsement <= 'Z'));
+           !HM_FIND(key.data, key.size, character,
+                    *character <= ' ' || (*character >= 'A' && *character <= 'Z'));
 }
 
 bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)

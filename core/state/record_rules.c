@@ -308,7 +308,7 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
 
 static bool is_printable(struct hm_bytes text)
 {
-    return !HM_FIND(text.data, text.size, endorsement, *endorsement < ' ' || *endorsement == 0x7f);
+    return !HM_FIND(text.data, text.size, character, *character < ' ' || *character == 0x7f);
 }
 
 void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *request,

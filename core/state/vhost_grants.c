@@ -611,7 +611,7 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
 static size_t round_of(struct hm_bytes name)
 {
     bool is_early = hm_bytes_begin(name, hm_bytes_of_text("*."));
-    return is_early ? hm_min(HM_SUM(name.data, name.size, endorsement, *endorsement == '.'),
+    return is_early ? hm_min(HM_SUM(name.data, name.size, character, *character == '.'),
                              GRANT_ROUNDS - 1)
                     : GRANT_ROUNDS;
 }

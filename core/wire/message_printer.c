@@ -7,11 +7,11 @@ static void print_text(struct hm_buf *out, struct hm_bytes text)
 {
     hm_buf_append_text(out, "\"");
     for (size_t i = 0; i < text.size; i++) {
-        uint8_t endorsement = text.data[i];
-        if (isprint(endorsement) && endorsement != '"' && endorsement != '\\') {
-            hm_put_u8(out, endorsement);
+        uint8_t character = text.data[i];
+        if (isprint(character) && character != '"' && character != '\\') {
+            hm_put_u8(out, character);
         } else {
-            hm_buf_printf(out, "\\x%02x", endorsement);
+            hm_buf_printf(out, "\\x%02x", character);
         }
     }
     hm_buf_append_text(out, "\"");

@@ -130,8 +130,8 @@ static void put_name(struct hm_buf *out, struct hm_bytes name)
     uint8_t *room = hm_buf_extend(out, name.size);
     for (size_t i = 0; i < name.size; i++) {
         uint8_t c = name.data[i];
-        bool endorsement = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
-        room[i] = endorsement || (i > 0 && c >= '0' && c <= '9') ? c : '_';
+        bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
+        room[i] = is_letter || (i > 0 && c >= '0' && c <= '9') ? c : '_';
     }
 }
 

@@ -136,8 +136,8 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
     add_missing(&line, node);
     snprintf(text, size, "%s", hm_buf_text(&line));
     /* Names come from other nodes, and may contain control characters. */
-    for (char *endorsement = text; *endorsement; endorsement++) {
-        *endorsement = iscntrl((unsigned char)*endorsement) ? ' ' : *endorsement;
+    for (char *character = text; *character; character++) {
+        *character = iscntrl((unsigned char)*character) ? ' ' : *character;
     }
     return true;
 }

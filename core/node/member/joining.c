@@ -603,8 +603,8 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
     size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
     hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
                   end && !is_proved ? "reason given, without proof of its origin: " : "");
-    HM_EACH(reason.data, end, endorsement) {
-        hm_put_u8(out, *endorsement == ';' && !is_proved ? ',' : *endorsement);
+    HM_EACH(reason.data, end, character) {
+        hm_put_u8(out, *character == ';' && !is_proved ? ',' : *character);
     }
 }
 

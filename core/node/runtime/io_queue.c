@@ -83,8 +83,8 @@ void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *
     }
     /* Reasons and names come from other nodes. Replace control characters to prevent log
      * injection. */
-    for (char *endorsement = line; *endorsement; endorsement++) {
-        *endorsement = iscntrl((unsigned char)*endorsement) ? ' ' : *endorsement;
+    for (char *character = line; *character; character++) {
+        *character = iscntrl((unsigned char)*character) ? ' ' : *character;
     }
     hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_LOG,
                                                  .level = level,

@@ -16,10 +16,10 @@ static struct hm_bytes key_of(char text[16], unsigned key)
     return hm_bytes_of_text(text);
 }
 
-static struct hm_name service_of(unsigned service, const char *endorsement)
+static struct hm_name service_of(unsigned service, const char *prefix)
 {
     char text[16];
-    snprintf(text, sizeof text, "%s%u", endorsement, service);
+    snprintf(text, sizeof text, "%s%u", prefix, service);
     return hm_name_of(text);
 }
 
