@@ -58,6 +58,10 @@ give_rights() {
 
 voters() { hivemind control status 2>/dev/null | awk '$3 == "yes" { print $1 }'; }
 
+# Succeeds if the node reports whether it is a voter. Exit code 3 means that the node runs without a Raft log, for
+# example because its control role still waits for authorization.
+knows_vote() { hivemind control status --local >/dev/null 2>&1 || [ $? = 3 ] || [ -n "$own" ]; }
+
 # A restart briefly removes one voter, so all other voters must be available.
 await_voters() {
     for second in $(seq 60); do
@@ -149,7 +153,7 @@ for role; do
     case "$verb, $after " in
     add,*" $role "*) ;;
     add,*) [ -n "$place" ] || after="$after $role" ;;
-    *) [ "$role" != control ] || [ -n "$own" ] || ! has control ||
+    *) [ "$role" != control ] || knows_vote || ! has control ||
         fail "cannot remove the control role: the node is not running and may be a voter. Run \`sudo systemctl start hivemind\`, then repeat this command."
         status=$(hivemind status 2>/dev/null) || true
         only=$(echo "$status" | sed -n "s/^ *unreplicated *\(dataset .*\)/\1/p" | head -n 1)

@@ -17,6 +17,7 @@ if nginx_module
      'test_nginx_alone',
    'test_a_token_for_nginx_enrolls_the_name_of_nginx', 'test_nginx_comes_later', 'test_no_vip_for_an_nginx_that_waits', 'test_life_of_keys',
      'test_two_joins_at_once', 'test_a_rebuilt_machine_waits_for_its_predecessor', 'test_new_keys_under_a_chosen_name',
+     'test_a_control_role_without_authorization_is_removed',
      'test_stopped_nodes', 'test_a_repeated_join_adds_no_nginx', 'test_the_vip_of_a_revoked_nginx',
      'test_restore_reports_cluster_problems']},
     {'name': 'clones_full', 'script': files('test_clones.py'), 'suite': 'plain_full', 'timeout': 2400,

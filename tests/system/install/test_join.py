@@ -383,6 +383,20 @@ def test_only_voter_renamed():
         assert first.run("hivemind names check printer").stdout == "alice\n"
 
 
+def test_a_control_role_without_authorization_is_removed():
+    """`role remove` undoes a `role add control` that nobody has allowed. A stopped node might be a voter, and keeps the role."""
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        install(first)
+        install(second)
+        first.run("hivemind init")
+        second.run(f"hivemind join --no-control {new_token(first)}")
+        assert "hivemind allow m2 control" in second.run("hivemind role add control").stdout
+        done = second.run("systemctl stop hivemind; hivemind role remove control", check=False)
+        assert done.returncode == 1 and "may be a voter" in done.stderr, done
+        second.run("systemctl start hivemind; hivemind role remove control")
+        until("m2 is healthy", lambda: second.run("hivemind status", check=False).stdout.startswith("healthy"))
+
+
 def test_restore_reports_cluster_problems():
     """The report after a restore names the same service as doctor does."""
     with machine.Machine("m1", "10.9.0.1") as host:
