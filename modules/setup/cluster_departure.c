@@ -230,6 +230,7 @@ int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
         code = move == HM_SETUP_MOVE_CLONE ? run_clone_hooks() : leave_all();
     }
     if (code == EXIT_OK && hm_systemd_runs()) {
+        hm_setup_stop_backups(); /* the setup of a new control node enables them again */
         code = hm_setup_stop_unit(HM_SETUP_UNIT);
         /* Stop nginx only if it is still configured as a node; otherwise nothing restarts it. */
         if (code == EXIT_OK && access(HM_SETUP_NGINX_DATA, F_OK) == 0 &&

@@ -34,7 +34,7 @@ static void stop_forwarding(bool prints)
     }
 }
 
-/* Warns that the node will rejoin at the next boot if its unit is enabled. */
+/* Names the units that are still enabled, and the commands that disable them. */
 static void warn_unit_enabled(void)
 {
     struct hm_unit unit;
@@ -42,6 +42,12 @@ static void warn_unit_enabled(void)
     if (unit.enabled) {
         printf("  The node will rejoin at the next boot. To prevent that, run:\n"
                "    systemctl disable hivemind\n");
+    }
+    hm_unit_look(HM_SETUP_TIMER, &unit);
+    if (unit.enabled) {
+        printf("  The daily backup fails without a control node on this machine. To disable it, "
+               "run:\n"
+               "    systemctl disable --now " HM_SETUP_TIMER "\n");
     }
 }
 

@@ -12,7 +12,6 @@
 #define READY_MS 30000 /* allows for a busy machine or cluster */
 #define LOST_MS  2000  /* a node that has lost its data reports that immediately */
 #define DNS_MS   10000
-#define BACKUPS  "hivemind-backup.timer"
 
 /* Rejects a configuration that needs port 53 while another DNS server uses that port. */
 static int check_dns_port(const struct hm_setup_plan *plan)
@@ -110,10 +109,20 @@ static void start_backups(struct hm_setup_steps *steps)
 {
     struct hm_unit unit;
     struct hm_buf error = {0};
-    hm_unit_look(BACKUPS, &unit);
+    hm_unit_look(HM_SETUP_TIMER, &unit);
     if (steps->plan->roles & HM_SETUP_CONTROL && strcmp(unit.file, "disabled") == 0 &&
-        hm_went_well(hm_unit_run_verb("enable", "--now", BACKUPS, &error), &error)) {
-        hm_setup_print(steps, "enabled " BACKUPS " for daily backups to " HM_SETUP_BACKUPS);
+        hm_went_well(hm_unit_run_verb("enable", "--now", HM_SETUP_TIMER, &error), &error)) {
+        hm_setup_print(steps, "enabled " HM_SETUP_TIMER " for daily backups to " HM_SETUP_BACKUPS);
+    }
+}
+
+void hm_setup_stop_backups(void)
+{
+    struct hm_unit unit;
+    struct hm_buf error = {0};
+    hm_unit_look(HM_SETUP_TIMER, &unit);
+    if (unit.enabled) {
+        (void)hm_went_well(hm_unit_run_verb("disable", "--now", HM_SETUP_TIMER, &error), &error);
     }
 }
 

@@ -187,6 +187,7 @@ elif grep -qs '^# Written by `hivemind role`' "$rights"; then
     rm "$rights"
 fi
 case " $after " in *" control "*) systemctl enable --quiet --now hivemind-backup.timer || true ;; esac
+case "$verb $* " in remove*" control "*) systemctl disable --quiet --now hivemind-backup.timer || true ;; esac
 restart
 if [ -n "$voters" ] && ! has control; then
     for _ in $(seq 10); do

@@ -13,6 +13,7 @@
 #define HM_SETUP_SECRET     HM_SETUP_DIRECTORY "-join.secret" /* survives `join --move` */
 #define HM_SETUP_NGINX_DATA "/var/lib/nginx/hivemind"
 #define HM_SETUP_UNIT       "hivemind.service"
+#define HM_SETUP_TIMER      "hivemind-backup.timer"
 /* The systemd drop-in with the capabilities for role vip, and the file of `hivemind role add`. */
 #define HM_SETUP_VIP_RIGHTS "/etc/systemd/system/" HM_SETUP_UNIT ".d/vip.conf"
 #define HM_SETUP_MORE_ROLES HM_SETUP_BESIDE("roles.yaml")

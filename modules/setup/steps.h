@@ -60,6 +60,10 @@ void hm_setup_print(struct hm_setup_steps *steps, const char *format, ...)
  * token. Returns the exit code. */
 int hm_setup_give_nginx_key(const struct hm_setup_plan *plan);
 
+/* Disables the daily backup, which fails on a machine that is not a control node. A failure is
+ * printed and otherwise ignored. */
+void hm_setup_stop_backups(void);
+
 /* Stops a unit, if systemd knows it. Returns the exit code. */
 int hm_setup_stop_unit(const char *name);
 

@@ -411,6 +411,40 @@ def test_restore_reports_cluster_problems():
         assert "service shop" in host.run("hivemind doctor", check=False).stdout
 
 
+def test_a_former_control_node_stops_its_backups():
+    """The daily backup fails on a machine that is not a control node, so the timer ends with the role."""
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        def timer():
+            return second.run("systemctl is-enabled hivemind-backup.timer; systemctl is-active hivemind-backup.timer",
+                              check=False).stdout.split()
+
+        def add_control_role():
+            second.run("hivemind role add control")
+            first.run("hivemind allow m2 control")
+            until("m2 is a control node", lambda: controls(first) == ["m1", "m2"] and
+                  second.run("hivemind control status --local", check=False).returncode == 0)
+            assert timer() == ["enabled", "active"]
+
+        for host in (first, second):
+            install(host)
+            host.run("hivemind init")
+        assert timer() == ["enabled", "active"]
+        states = {}
+
+        second.run(f"hivemind join --move --no-control {new_token(first)}")
+        states["join --move"] = timer()
+
+        add_control_role()
+        second.run("hivemind role remove control")
+        states["role remove"] = timer()
+
+        add_control_role()
+        for command in re.findall("^ +(systemctl .*)", second.run("hivemind leave").stdout, re.M):
+            second.run(command)
+        states["leave"] = timer()
+        assert all(state == ["disabled", "inactive"] for state in states.values()), states
+
+
 def test_nginx_comes_later():
     """On a machine whose roles were chosen, nginx becomes a member by the command that `join` prints."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
