@@ -37,7 +37,9 @@ static const char *refusal_advice(const struct hm_key_command *command,
                    : "";
     }
     return answer->status == HM_NOT_FOUND
-               ? ". To rotate only the secrets of its roles, run `hivemind revoke --secrets`"
+               ? ". Check the name with `hivemind members --all`. If a restore has erased the "
+                 "machine's record, run `hivemind revoke --secrets` to rotate the secrets of all "
+                 "roles"
            : answer->status == HM_CONFLICT ? ". Revoke that node with `hivemind revoke NAME`"
            : answer->status == HM_BAD_ARGUMENT
                ? ". Cut that machine off from the network, then run this command on another "

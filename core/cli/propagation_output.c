@@ -114,7 +114,7 @@ void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)
 {
     HM_LOCAL(hm_buf, why);
     if (!hm_port_is_open(addr, &why)) {
-        hm_complain("warning: %s. Connections to %s will fail until the port is open",
-                    hm_buf_text(&why), service->text);
+        hm_complain("warning: %s. Connections to %s will fail until the application listens on %s",
+                    hm_buf_text(&why), service->text, HM_ADDR_TEXT(addr));
     }
 }

@@ -132,11 +132,12 @@ static void add_counter_fields(struct hm_node *node, const struct hm_node_counte
 {
     add_field(node, counter->name, "%llu", (unsigned long long)*counter->value);
     if (*counter->value && strcmp(counter->name, HM_NODE_RESERVE_USED) == 0) {
-        add_field(node, "failing disk",
-                  "the disk is full, and the log has used %u of its %u MiB of reserved space. The "
-                  "reserve is restored when %u MiB are free; df -h /var/lib/hivemind",
-                  (unsigned)((*counter->value + (1u << 20) - 1) >> 20), HM_DISK_RESERVE_BYTES >> 20,
-                  4 * HM_DISK_RESERVE_BYTES >> 20);
+        add_field(
+            node, "failing disk",
+            "the disk filled up, and the log has used %u of its %u MiB of reserved space. The "
+            "reserve is restored within a minute after %u MiB are free; df -h /var/lib/hivemind",
+            (unsigned)((*counter->value + (1u << 20) - 1) >> 20), HM_DISK_RESERVE_BYTES >> 20,
+            4 * HM_DISK_RESERVE_BYTES >> 20);
     }
 }
 

@@ -2,5 +2,5 @@
  * host failed: the prefix, the names separated by ", ", and the suffix. */
 #pragma once
 
-#define HM_LOST_SERVICES_PREFIX "no host announces "
-#define HM_LOST_SERVICES_SUFFIX " since the last one failed"
+#define HM_LOST_SERVICES_PREFIX "services that lost their last host: "
+#define HM_LOST_SERVICES_SUFFIX "."

@@ -5,7 +5,7 @@ static void advise_rotation(struct hm_module_ctx *, bool was_granted,
                             struct hm_revocation_advice *advice)
 {
     if (was_granted) { /* the tokens are in the machine's files, not in the records */
-        hm_buf_append_text(&advice->rotate_now, "its HTTP API tokens, if any");
+        hm_buf_append_text(&advice->rotate_now, "any HTTP API tokens on that machine");
     }
 }
 

@@ -241,8 +241,8 @@ static void offer_token(const char *socket)
     }
     bool has_reply = hm_client_request(&client, &query, 0, HM_MSG_tokens_reply, &reply) == EXIT_OK;
     if (has_reply && reply.tokens_reply.tokens_count > 0) {
-        printf("  add a machine:   run `hivemind token create` here, then `hivemind join TOKEN` on "
-               "the new machine\n");
+        printf("  add a machine:   run `hivemind token create` on a control node, then\n"
+               "                   `hivemind join TOKEN` on the new machine\n");
     } else if (has_reply && hm_token_make(&client, &(struct hm_token_wish){0}, &made) == EXIT_OK) {
         if (!made.loopback) {
             printf("  add a machine:   hivemind join %s\n"

@@ -214,8 +214,8 @@ static enum hm_status compare_with_config(const struct hm_setup_plan *plan, stru
         for (size_t i = 0; i < request->zone_count && error->size == before; i++) {
             if (!has_zone(plan, request->zones[i])) {
                 hm_buf_printf(error,
-                              "this node does not serve zone %s, which every DNS server of the "
-                              "cluster should serve",
+                              "this node does not serve zone %s. To add a zone, list it under "
+                              "`dns.zones` on every DNS server",
                               request->zones[i]);
             }
         }

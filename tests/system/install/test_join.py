@@ -37,7 +37,7 @@ def test_four_machines():
         print(said)
         offered = re.search(r"add a machine: +hivemind join (hm1-\w+@10.9.0.1)\n", said)[1]
         again = first.run("hivemind init --zone corp.test").stdout
-        assert "hm1-" not in again and "`hivemind token create` here" in again, again
+        assert "hm1-" not in again and "`hivemind token create` on a control node" in again, again
         tokens = [offered, new_token(first), new_token(first)]
         token = tokens[1]
         # Two zones without names of hosts: one of records alone, and a copy whose primary answers nobody.

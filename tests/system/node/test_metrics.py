@@ -91,7 +91,7 @@ def test_a_cluster():
         until("web is down: nobody withdrew it", lambda: metrics(c1).get(("hivemind_service_down", 'service="web"')) == 1)
         assert metrics(c1)[("hivemind_services", 'state="down"')] == 1
         assert "since its last host failed" in c1.ask("services", "web").stderr
-        assert "no host announces web since the last one failed\n" in c1.ask("services").stdout
+        assert "lost their last host: web.\n" in c1.ask("services").stdout
         assert "h1" in c1.ask("events", "--service", "web").stdout
         told |= check(c1.ask("metrics").stdout)
         rest = {name for name in documented() if not name.startswith(("hivemind_nginx_", "hivemind_dc_"))} - told
