@@ -299,7 +299,7 @@ static void check_transfer(struct hm_doctor *doctor, const json_t *entry)
         if (is_already_reported(doctor, &on)) {
             return;
         }
-        hm_doctor_problem(doctor, "the dns role on %s does not respond: %s", node,
+        hm_doctor_problem(doctor, "the DNS server on %s may be stopped or unreachable: %s", node,
                           *problem ? problem : "reason unknown");
         hm_doctor_fix_on(doctor, on, "hivemind doctor");
         return;

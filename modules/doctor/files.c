@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #define MEANT       "did you mean '"
+#define RUN_CHMOD   "; run: chmod 600 "
 #define INSTALL_KEY "install --backup=numbered -m 0600"
 
 /* ---- configuration ---- */
@@ -28,7 +29,8 @@ static bool copy_quoted(const char *at, char *out, size_t size)
 }
 
 /* Reports an error line of hm_settings_read, "FILE:LINE:COLUMN: ...". If the line has the form
- * "'x': did you mean 'y'?", the fix makes that replacement. */
+ * "'x': did you mean 'y'?", the fix makes that replacement. If the line ends with a chmod
+ * command, that command is the fix. */
 static void report_config_error(struct hm_doctor *doctor, const char *line)
 {
     char file[PATH_MAX];
@@ -36,11 +38,14 @@ static void report_config_error(struct hm_doctor *doctor, const char *line)
     char new[128];
     struct hm_conf_origin at = {.file = file};
     const char *meant = strstr(line, MEANT);
+    const char *chmod_advice = strstr(line, RUN_CHMOD);
     bool placed = sscanf(line, "%4095[^:]:%u:%u:", file, &at.line, &at.column) == 3;
     hm_doctor_problem(doctor, "%s", line);
     if (placed && meant && copy_quoted(strchr(line, '\''), old, sizeof old) &&
         copy_quoted(meant + strlen(MEANT) - 1, new, sizeof new)) {
         hm_doctor_fix_line(doctor, &at, old, new);
+    } else if (chmod_advice) {
+        hm_doctor_fix(doctor, "chmod 0600 %s", chmod_advice + strlen(RUN_CHMOD));
     } else if (placed) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", at.line, file);
     } else if (access(doctor->file, F_OK) != 0) {

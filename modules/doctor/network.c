@@ -42,9 +42,14 @@ struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour)
 
 /* ---- UDP and TCP, in both directions ---- */
 
-/* Proposes to open the port in this machine's firewall. If that drops nothing, the cause is on the
- * other machine or between them, and `hivemind doctor` must run there. `other` NULL: packets of all
- * machines are lost, so the cause is here or close to here. */
+/* doctor cannot read every firewall, so a result without findings does not rule out a machine. */
+#define CHECK_ALL_FIREWALLS                                                                       \
+    "  # if this finds nothing, allow the traffic in the firewalls of both machines, and in any " \
+    "upstream firewall, such as your provider's"
+
+/* Proposes to open the port in this machine's firewall. If no blocking rule is visible here,
+ * `hivemind doctor` must run on the other machine. `other` NULL: packets of all machines are lost,
+ * so the cause is here or close to here. */
 static void fix_way(struct hm_doctor *doctor, const char *protocol, uint16_t port, bool out,
                     const struct hm_neighbour *other)
 {
@@ -59,13 +64,10 @@ static void fix_way(struct hm_doctor *doctor, const char *protocol, uint16_t por
                       "firewall, such as your provider's",
                       protocol, port);
     } else if (other->addr.port == HM_DAEMON_PORT || !other->name.size) {
-        hm_doctor_fix_on(doctor, hm_neighbour_name(other),
-                         "hivemind doctor  # that machine's firewall, or a firewall on the path, "
-                         "blocks the traffic");
+        hm_doctor_fix_on(doctor, hm_neighbour_name(other), "hivemind doctor" CHECK_ALL_FIREWALLS);
     } else { /* for example an nginx node, which doctor examines only with --socket */
         hm_doctor_fix_on(doctor, other->name,
-                         "hivemind doctor --socket /run/hivemind/%s.sock  # that machine's "
-                         "firewall, or a firewall on the path, blocks the traffic",
+                         "hivemind doctor --socket /run/hivemind/%s.sock" CHECK_ALL_FIREWALLS,
                          other->name.text);
     }
 }

@@ -57,6 +57,9 @@ void hm_check_running(struct hm_doctor *doctor)
         hm_doctor_problem(doctor,
                           "no node is set up on this machine: " HM_DOCTOR_FILE " is missing");
         hm_doctor_fix_no_node(doctor);
+    } else if (!doctor->pid && access(doctor->file, F_OK) != 0 &&
+               hm_doctor_has_problem(doctor, "configuration")) {
+        return; /* the node cannot start without the file, which is already reported as missing */
     } else if (!doctor->pid && is_masked(doctor)) {
         hm_doctor_problem(doctor, "the node is not running: %s is masked and cannot be started",
                           doctor->unit);

@@ -149,14 +149,18 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
         HM_LOCAL(hm_buf, why);
         bool is_own = strcmp(instance->host.text, host) == 0;
         size_t before = doctor->problems.count;
-        if (is_own && !hm_port_is_open(&instance->addr, &why)) {
+        bool is_closed = is_own && !hm_port_is_open(&instance->addr, &why);
+        bool is_nginx = strcmp(service, HM_SITES_SERVICE) == 0;
+        if (is_closed && is_nginx && hm_doctor_has_problem(doctor, "nginx-process")) {
+            json_object_set_new(faulty, service, json_true()); /* that finding has the fix */
+        } else if (is_closed) {
             const struct hm_conf_node *item = find_item(doctor, instance);
             hm_doctor_problem(doctor, "%s, where service %s is registered", hm_buf_text(&why),
                               service);
             hm_doctor_fix(doctor,
                           "# start %s so that it listens on %s; or, if the service no longer runs "
                           "here, remove it:",
-                          service, HM_ADDR_TEXT(&instance->addr));
+                          is_nginx ? "nginx" : service, HM_ADDR_TEXT(&instance->addr));
             if (item) {
                 hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", item->origin.line, item->origin.file);
                 hm_doctor_fix_reload(doctor);

@@ -816,6 +816,17 @@ def test_without_a_node():
     assert done.returncode == 1 and "hivemind init" in done.stdout and "hivemind join" in done.stdout, done
     done = hivemind("doctor", "-c", "/nowhere.yaml")
     assert done.returncode == 1 and "/nowhere.yaml" in done.stdout, done
+    assert "hivemind run" not in done.stdout, "a node cannot start without its configuration"
+
+
+def test_api_token_file_with_wrong_mode():
+    with Cluster() as cluster:
+        tokens = cluster.dir / "tokens"
+        tokens.write_text("admin-0123456789abcdef admin\n")
+        tokens.chmod(0o644)
+        node = cluster.add("n1", free_ports(1)[0], "host, http", f"http: {{tokens: {tokens}}}\n")
+        found = json.loads(hivemind("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
+        assert found[0]["check"] == "configuration" and found[0]["fix"].strip() == f"chmod 0600 {tokens}", found
 
 
 def test_empty_key():
