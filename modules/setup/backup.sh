@@ -31,7 +31,10 @@ has_names() { hivemind control backup --check "$1" 2>/dev/null | grep -qE '^role
 # Keeps the backup of this machine's previous cluster in addition to the current cluster's backup.
 save_control() {
     new=$here/control.new
-    why=$(timeout 1h hivemind control backup "$new" 2>&1) || fail "backup failed: $why"
+    if ! why=$(timeout 1h hivemind control backup "$new" 2>&1); then
+        why=${why#hivemind: }
+        fail "backup failed: ${why#not found: }"
+    fi
     cluster=$(about "$new" | head -n 1)
     before=$(about "$here/control.backup" | head -n 1)
     [ -n "$cluster" ] || fail "backup failed: cannot read the file that was just written to $here"
@@ -115,9 +118,11 @@ save_packages() {
 
 # there COMMAND: runs the command at the copy destination. A server or a disk may hang.
 there() {
+    advice='the directory does not exist or is not accessible. Create or mount the directory, or correct COPY_TO in /etc/hivemind/backup.conf'
+    enter="cd ${COPY_TO#*:} 2>/dev/null || { echo '$advice' >&2; exit 1; }"
     case $COPY_TO in
-    *:*) timeout -k 10 6h ssh -o BatchMode=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 "${COPY_TO%%:*}" "cd ${COPY_TO#*:} || exit; $1" ;;
-    *) timeout -k 10 6h sh -c "cd $COPY_TO || exit; $1" ;;
+    *:*) timeout -k 10 6h ssh -o BatchMode=yes -o ConnectTimeout=20 -o ServerAliveInterval=20 "${COPY_TO%%:*}" "$enter; $1" ;;
+    *) timeout -k 10 6h sh -c "$enter; $1" ;;
     esac
 }
 

@@ -513,6 +513,8 @@ def test_what_is_around_the_daily_backup():
         assert files("var/backups") == ["hivemind", "hivemind-a1", "hivemind.lock"]
         assert f"cannot copy the backup to {far}: " in save(far, "b2", ROOM="0")
         assert (here / "nas/hivemind-n1-b2/control.backup").read_text() == "b2\n" and len(files("nas")) == 2
+        for missing in f"{far}/missing", f"{here}/missing":
+            assert "Create or mount the directory" in save(missing, "b2")
         assert "`ssh nas` must work as root" in save(far, "b2", WHY="Host key verification failed."), "as with each new place"
         assert f"cannot copy the backup to {far}: timed out" in save(far, "b2", SILENT="yes")
         for lock, is_own in ("var/backups", False), ("var/backups/hivemind.lock", True):
