@@ -179,7 +179,7 @@ static void print_summary(const struct hm_control_reply *reply)
     const struct hm_control_node *leader =
         HM_FIND(reply->nodes, reply->nodes_count, node, node->leads && node->name.size);
     printf("%.*s\n", HM_TEXT(reply->verdict));
-    printf("  leader    %s in term %llu\n", leader ? leader->name.text : "none",
+    printf("  leader    %s in Raft term %llu\n", leader ? leader->name.text : "none",
            (unsigned long long)reply->term);
     printf("  epoch     %llu, event %llu\n", (unsigned long long)reply->epoch,
            (unsigned long long)reply->index);
