@@ -317,7 +317,8 @@ int hm_revoke_members_of(struct hm_given *given, uint32_t token)
     return send_revocation(given, (struct hm_key_command){.token = token});
 }
 
-/* Asks for confirmation if NAME is a control node that is running. */
+/* Asks for confirmation if NAME is a control node that is running. Fails without asking if the
+ * local node is not a control node, and therefore cannot revoke. */
 static int confirm_control_node(struct hm_given *given, const struct hm_name *name)
 {
     struct hm_message reply;
@@ -333,6 +334,13 @@ static int confirm_control_node(struct hm_given *given, const struct hm_name *na
     if (!found || !hm_member_has_role(&found->member, "control") ||
         hm_bytes_begin(found->state, hm_bytes_of_text("stopping"))) {
         return code;
+    }
+    const struct hm_member_view *self = hm_client_find_self(&reply.members_reply);
+    if (self && !hm_member_has_role(&self->member, "control")) {
+        hm_complain("cannot revoke %s: this is not a control node. Run the command on a control "
+                    "node other than %s",
+                    name->text, name->text);
+        return hm_status_exit_code(HM_DENIED);
     }
     fprintf(stderr,
             "%s is a running control node. Revocation is final. If the node is compromised, cut it "
