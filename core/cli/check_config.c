@@ -7,6 +7,8 @@
 #include "core/cli/node_paths.h"
 #include "core/cli/settings_reader.h"
 #include "core/io/systemd_notify.h"
+#include "core/io/text_file.h"
+#include "core/io/token_file.h"
 #include "core/machine/systemd.h"
 #include "core/node/node.h"
 
@@ -125,8 +127,41 @@ static bool can_read_secrets(const char *file, const struct hm_settings *setting
     return error->size == 0;
 }
 
-/* Reads the key file as a starting node does. */
-static bool is_key_valid(const char *file, const struct hm_settings *settings, struct hm_buf *error)
+/* Returns true if the node's data directory has no identity yet. False: the node has run here, or
+ * this user cannot read the directory. */
+static bool is_first_start(const struct hm_settings *settings)
+{
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
+    HM_LOCAL(hm_buf, ignored);
+    return hm_node_paths_find(settings, &place, &ignored) == HM_OK &&
+           !hm_text_read_in(hm_buf_text(&place.data), HM_NODE_IDENTITY_FILE, &ignored) &&
+           errno == ENOENT;
+}
+
+/* Reads `token_file` if the node needs it to start, which is only at its first start (read_token
+ * in run.c). On failure, replaces the content of `error`. */
+static enum hm_status check_token(const struct hm_settings *settings, const struct hm_key *key,
+                                  struct hm_buf *error)
+{
+    const char *path = hm_conf_text(settings->root, "token_file");
+    const struct hm_roots roots = hm_roots_of(key);
+    struct hm_token token;
+    HM_LOCAL(hm_buf, why);
+    if (!path || !is_first_start(settings)) {
+        return HM_OK;
+    }
+    enum hm_status status = hm_token_file_read(path, &roots, &token, &why);
+    hm_token_wipe(&token);
+    if (status != HM_OK) {
+        hm_buf_clear(error);
+        hm_buf_append_text(error, hm_buf_text(&why));
+    }
+    return status;
+}
+
+/* Reads the key files and the token file as a starting node does. */
+static bool are_credentials_valid(const char *file, const struct hm_settings *settings,
+                                  struct hm_buf *error)
 {
     const char *path = hm_conf_text(settings->root, "key_file");
     const char *name = find_node_user(file, settings);
@@ -142,6 +177,9 @@ static bool is_key_valid(const char *file, const struct hm_settings *settings, s
     if (status == HM_OK) {
         HM_LOCAL(hm_root_key, root);
         status = hm_settings_read_root_key(settings, &key, &root, error);
+    }
+    if (status == HM_OK) {
+        status = check_token(settings, &key, error);
     }
     hm_key_wipe(&key);
     if (status == HM_OK && error->size) {
@@ -166,7 +204,8 @@ static bool has_conflicts(const char *file, const struct hm_settings *settings,
 static bool can_start(const char *file, const struct hm_settings *settings, bool is_reload,
                       struct hm_buf *error)
 {
-    bool starts = is_key_valid(file, settings, error) && !has_conflicts(file, settings, error);
+    bool starts =
+        are_credentials_valid(file, settings, error) && !has_conflicts(file, settings, error);
     if (!starts && is_reload) {
         fprintf(stderr, "warning: the next start will fail: %s", hm_buf_text(error));
     }
@@ -316,11 +355,12 @@ const struct hm_command hm_command_check_config = {
     .words = "[FILE]",
     .help = "check a configuration for errors",
     .doc = "Check a configuration file (default: " HM_SETUP_FILE
-           ") and list all errors with file, line and column. Also check the key file. If other "
-           "configuration files in the same directory belong to running nodes, report conflicts "
-           "with their data directories, sockets and ports. If a running node uses FILE, also list "
-           "the changes that require a restart.\vThe exit code is 0 if there are no errors. The "
-           "files conf.d/*.yaml in the directory of FILE are part of the configuration.",
+           ") and list all errors with file, line and column. Also check the key file and, before "
+           "the node's first start, the token file. If other configuration files in the same "
+           "directory belong to running nodes, report conflicts with their data directories, "
+           "sockets and ports. If a running node uses FILE, also list the changes that require a "
+           "restart.\vThe exit code is 0 if there are no errors. The files conf.d/*.yaml in the "
+           "directory of FILE are part of the configuration.",
     .alone = true,
     .options = options,
     .example = "/etc/hivemind/node.yaml",

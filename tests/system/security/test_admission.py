@@ -49,8 +49,8 @@ def test_errors_name_the_token_file_and_the_fix():
         host = node_with_token(cluster, "h1", "host", file)
 
         def refuses_to_start(reason, fix):
-            result = hivemind("run", "-c", host.file)
-            assert result.returncode != 0 and all(str(part) in result.stderr for part in (file, reason, fix)), result
+            for result in hivemind("run", "-c", host.file), hivemind("check-config", host.file):
+                assert result.returncode != 0 and all(str(part) in result.stderr for part in (file, reason, fix)), result
 
         def is_rejected(reason):
             until("it is rejected", lambda started=host.start(): reason in said(started))
@@ -82,6 +82,7 @@ def test_errors_name_the_token_file_and_the_fix():
         other = cluster.nodes["h2"]
         other.stop()
         file.unlink()
+        assert hivemind("check-config", other.file).returncode == 0
         until("an authorized node needs no token", other.start().is_healthy)
 
 
@@ -123,6 +124,8 @@ def test_revoke():
         until("it is served", lambda: is_served(dns, "web"))
         assert "no machine is named h9" in refused(c1, "revoke", "h9")
         assert "it is the leader" in refused(c1, "revoke", "c1", "--yes")
+        refusal = hivemind("revoke", "c1", "--socket", host.socket).stderr
+        assert "not a control node" in refusal and "Type 'yes'" not in refusal, refusal
         lines = done(c1, "revoke", "h1").splitlines()
         assert lines[0] == "Revoked h1." and lines[1].endswith("last instance: web.") and len(lines) == 3, lines
         assert "already revoked" in refused(c1, "revoke", "h1")
