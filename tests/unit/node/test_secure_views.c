@@ -662,6 +662,19 @@ TEST(test_a_key_without_authorization_gets_no_answers)
     finish(&cluster);
 }
 
+/* A node that has no current trusted list needs the list to authenticate the refusal of its join.
+ */
+TEST(test_a_revoked_key_gets_the_trusted_list_but_no_records)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    revoke_node(&cluster, DNS);
+    assert_true(gets(cluster.nodes[0], voice_of(&cluster, DNS), &HM_MSG(trusted_nodes)));
+    assert_false(gets(cluster.nodes[0], voice_of(&cluster, DNS), &HM_MSG(records_page)));
+    assert_false(gets(cluster.nodes[0], voice_of(&cluster, DNS), &HM_MSG(joined)));
+    finish(&cluster);
+}
+
 TEST(test_plain_hosts_get_the_events_of_members)
 {
     struct cluster cluster;
