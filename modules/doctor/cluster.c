@@ -1,6 +1,8 @@
 /* Checks of the node's membership and of the control plane. */
+#include "core/base/secrets.h"
 #include "core/base/words.h"
 #include "core/node/control/restore.h"
+#include "core/node/runtime/data_directory.h"
 #include "core/wire/limits.h"
 #include "modules/doctor/doctor.h"
 #include "modules/setup/setup.h"
@@ -105,8 +107,7 @@ static void report_unanswered(struct hm_doctor *doctor)
             "use `addr` from a member's `hivemind status`, or run `hivemind join TOKEN`");
     } else if (strcmp(doctor->file, HM_SETUP_FILE) == 0 &&
                strstr(doctor->verdict, "`hivemind join TOKEN`")) {
-        hm_doctor_fix(doctor, "hivemind join -  # prompts for a token; get one with `hivemind "
-                              "token create` on a control node");
+        hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
     } else if (doctor->neighbour_count == 0) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} %s  # add the address of a cluster member to `join`",
                       doctor->file);
@@ -151,22 +152,45 @@ static void report_unhealthy(struct hm_doctor *doctor)
     }
 }
 
+/* Proposes to replace the token in the file `path` and to restart the node, which reads the token
+ * only at startup. A revoked node also needs a new key. */
+static void fix_token_file(struct hm_doctor *doctor, const char *path)
+{
+    HM_LOCAL(hm_buf, shown);
+    HM_LOCAL(hm_buf, key_removal);
+    hm_hide_secrets(&shown, path); /* the token itself may be in place of the path */
+    hm_doctor_fix(doctor,
+                  "head -n 1 | install -m 600 -o %s /dev/stdin %s  # paste a token; get one with "
+                  "`hivemind token create --name %s` on a control node",
+                  doctor->user, hm_buf_text(&shown), doctor->place.name.text);
+    hm_buf_printf(&key_removal, "rm -f %s/" HM_NODE_KEY_FILE, doctor->data_word);
+    bool is_revoked = hm_doctor_status_field(doctor, "joining.revoked");
+    hm_doctor_fix_restart_with(doctor, is_revoked ? hm_buf_text(&key_removal) : NULL);
+}
+
 /* Reports a node that is waiting for the operator to authorize its key or a role. Returns false
  * if it is not waiting. */
 static bool report_waiting(struct hm_doctor *doctor)
 {
-    bool distrusts = has_field_value(doctor, "joining.obstacle", "trust");
-    if (!distrusts && !has_field_value(doctor, "joining.obstacle", "allow") &&
-        !strstr(doctor->verdict, "hivemind allow ")) {
+    bool is_refused = has_field_value(doctor, "joining.obstacle", "trust") ||
+                      has_field_value(doctor, "joining.obstacle", "allow");
+    if (!is_refused && !strstr(doctor->verdict, "hivemind allow ")) {
         return false;
     }
+    const char *token_file =
+        doctor->has_settings ? hm_conf_text(doctor->settings.root, "token_file") : NULL;
+    /* `hivemind join` sets up only the nginx node, which has no file, and HM_SETUP_FILE. */
+    bool is_set_up_by_join = !*doctor->file || strcmp(doctor->file, HM_SETUP_FILE) == 0;
     hm_doctor_problem(doctor, "%s", doctor->verdict);
-    hm_doctor_fix(
-        doctor,
-        distrusts || has_field_value(doctor, "joining.obstacle", "allow")
-            ? "hivemind join -  # prompts for a token; get one with `hivemind token create` on a "
-              "control node"
-            : "# run the command above on a control node");
+    if (!is_refused) {
+        hm_doctor_fix(doctor, "# run the command above on a control node");
+    } else if (token_file && strstr(doctor->verdict, "`hivemind token create ")) {
+        fix_token_file(doctor, token_file);
+    } else if (is_set_up_by_join) {
+        hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
+    } else {
+        hm_doctor_fix(doctor, "# follow the instructions above");
+    }
     return true;
 }
 

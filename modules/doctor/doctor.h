@@ -12,6 +12,10 @@
 #include <limits.h>
 
 #define HM_DOCTOR_FILE "/etc/hivemind/hivemind.yaml"
+/* The fix for a node that `hivemind join` sets up, and that needs a new token. */
+#define HM_DOCTOR_JOIN                                                                           \
+    "hivemind join -  # prompts for a token; get one with `hivemind token create` on a control " \
+    "node"
 
 struct hm_doctor;
 

@@ -162,7 +162,10 @@ static void check_nginx_node(struct hm_doctor *doctor)
         if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor, true)) {
             return;
         }
-        if (obstacle && strcmp(obstacle, "allow") == 0) {
+        if (hm_doctor_status_field(&node, "joining.revoked") &&
+            strcmp(doctor->file, HM_SETUP_FILE) == 0) {
+            hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
+        } else if (obstacle && strcmp(obstacle, "allow") == 0) {
             hm_doctor_fix(doctor, "# run the command above on a control node");
         } else if (strncmp(node.verdict, "cut off", 7) == 0) {
             hm_doctor_fix(doctor,

@@ -102,12 +102,12 @@ class Machine:
                     "MACHINE": str(self.dir), "HIVEMIND_SOCKET": str(self.dir / "socket"),
                     "HIVEMIND_MODULES": str(BUILD / "modules")}
 
-    def run(self, script, **how):
+    def run(self, script, stdin=subprocess.DEVNULL, **how):
         """Begins a script there; it ends with the test."""
         with open(self.dir / "log", "ab") as log:
             process = subprocess.Popen(
                 [*self.place.inside, "sh", "-c", script], env=self.env, stdout=log, stderr=log,
-                stdin=subprocess.DEVNULL, start_new_session=True, **how)
+                stdin=stdin, start_new_session=True, **how)
         self.world.started.append(process)
         return process
 
@@ -221,6 +221,10 @@ class World:
             for other in until("the doctor there finds it, too", on[0].doctor).values():
                 print(f"  on {on[0].name}, {other['check']}: {other['what']}\n    $ {other['fix']}")
                 self.mend(on[0], other)
+            return
+        if request := re.search("paste a token.*`hivemind (token create [^`]*)`", finding["fix"]):
+            with machine.run(finding["fix"], stdin=subprocess.PIPE).stdin as terminal:
+                terminal.write(self.controls[0].ask(*request[1].split()).stdout.encode())
             return
         (on or [machine])[0].run(finding["fix"])
 
@@ -473,10 +477,29 @@ def fault_name_taken(world):
     subprocess.run(["find", world.web.data, "-mindepth", "1", "!", "-name", "host-announcements", "-delete"], check=True)
     text = world.web.file.read_text()
     world.web.file.write_text(text.replace("name: web\n", "name: control-1\n"))
+    # Only a token without a name lets the node request the name of another machine.
+    write_token(world.web.dir / "token", world.dir / "root.key", "--roles", "host,dns")
     world.web.start()
     world.treat(world.web, "membership")
     until("it is served again", lambda: "kept" in world.controls[0].ask("services").stdout)
     assert world.web.ask("withdraw", "kept").returncode == 0
+
+
+def fault_token_for_other_name(world):
+    """The node gets its first name back, but `token_file` has the token of another machine."""
+    world.web.stop()
+    subprocess.run(["find", world.web.data, "-mindepth", "1", "-delete"], check=True)
+    world.web.file.write_text(re.sub("(?m)^name: .*", "name: web", world.web.file.read_text()))
+    write_token(world.web.dir / "token", world.dir / "root.key", "--name", "other", "--roles", "host,dns")
+    world.web.start()
+    return "membership"
+
+
+def fault_revoked(world):
+    """A node with `token_file` needs a new token and a new key."""
+    assert world.controls[0].ask("revoke", "web").returncode == 0
+    until("the node reports its revocation", lambda: "joining.revoked" in world.web.ask("status").stdout)
+    return "membership"
 
 
 def fault_voter_hangs(world):

@@ -19,6 +19,7 @@ if nginx_module
      'test_two_joins_at_once', 'test_a_rebuilt_machine_waits_for_its_predecessor', 'test_new_keys_under_a_chosen_name',
      'test_a_control_role_without_authorization_is_removed',
      'test_stopped_nodes', 'test_a_repeated_join_adds_no_nginx', 'test_the_vip_of_a_revoked_nginx',
+     'test_revoked_nginx_without_a_trusted_list',
      'test_restore_reports_cluster_problems', 'test_a_former_control_node_stops_its_backups']},
     {'name': 'clones_full', 'script': files('test_clones.py'), 'suite': 'plain_full', 'timeout': 2400,
      'is_parallel': false},

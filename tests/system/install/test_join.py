@@ -553,6 +553,17 @@ def test_the_vip_of_a_revoked_nginx():
         wait_for_doctor("nginx on m2 is not a cluster member")
 
 
+def test_revoked_nginx_without_a_trusted_list():
+    """`hivemind join` removes the list if nginx learns of its revocation while the command runs."""
+    with machine.Machine("m1", "10.9.0.1") as host:
+        install(host, "nginx")
+        host.run("hivemind init --zone corp.test; hivemind revoke m1-nginx")
+        host.run("systemctl stop nginx; rm /var/lib/nginx/hivemind/node/trusted; systemctl start nginx")
+        until("doctor proposes a token", lambda: "hivemind join -  #" in host.run("hivemind doctor", check=False).stdout)
+        host.run("hivemind join -", text=new_token(host) + "\n")
+        assert "m1-nginx" in host.run("hivemind members --all").stdout
+
+
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
     return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["voter"])
