@@ -21,7 +21,7 @@ def install(host, *packages):
         host.put(module.resolve(), f"{prefix}/lib/hivemind/modules/{module.name}")
     for script in "backup", "resolver", "role":
         host.put(ROOT / "modules" / "setup" / f"{script}.sh", f"{prefix}/lib/hivemind/{script}")
-    for unit in (build / "systemd").glob("hivemind*.*"):
+    for unit in *(build / "systemd").glob("hivemind*.*"), *(build / "modules").glob("*/hivemind*.service"):
         host.put(unit, f"{prefix}/lib/systemd/system/{unit.name}")
     host.put(ROOT / "systemd" / "hivemind.sysusers.conf", "/usr/lib/sysusers.d/hivemind.conf")
     if "nginx" in packages:
