@@ -73,7 +73,8 @@ NEEDED = {"test_quick_start": ("curl", "bind9-dnsutils"),
 def fetch_all(tests):
     if "test_prometheus" in tests:
         unpack("prometheus")
-    if packages := [package for test in tests for package in NEEDED.get(test, ())]:
+    # One request per test: in a joint request, another test's package can satisfy a dependency such as "wget | curl".
+    for packages in {NEEDED[test] for test in tests if NEEDED.get(test)}:
         fetch_packages(*packages)
 
 
