@@ -192,7 +192,8 @@ static int send_batch(struct import *import, const struct names *changes, size_t
         request.names.items_count++;
     }
     hm_dns_import_request_write(&request, &body);
-    int code = hm_cli_request(import->cli, HM_DNS_REQUEST_IMPORT, body.data, body.size,
+    uint32_t number = checks ? HM_DNS_REQUEST_CHECK_IMPORT : HM_DNS_REQUEST_IMPORT;
+    int code = hm_cli_request(import->cli, number, body.data, body.size,
                               checks ? 0 : request.timeout_ms, &answer);
 
     if (code == EXIT_OK) {

@@ -17,8 +17,11 @@
 #define HM_DNS_REQUEST_RECORDS 3u /* request: dns_names_request; response: dns_names */
 /* Response as for HM_DNS_REQUEST_EDIT, plus a list of records that would not be served, with
  * reasons. */
-#define HM_DNS_REQUEST_IMPORT   4u
-#define HM_DNS_IMPORT_NAMES_MAX 256u /* maximum number of changed names in one write */
+#define HM_DNS_REQUEST_IMPORT 4u
+/* The dry run of HM_DNS_REQUEST_IMPORT, regardless of `checks`. Any member may send this request,
+ * because `hivemind dns list` uses it to find shadowed records. */
+#define HM_DNS_REQUEST_CHECK_IMPORT 13u
+#define HM_DNS_IMPORT_NAMES_MAX     256u /* maximum number of changed names in one write */
 /* Request: a zone and the last name received. Response: a page of records (export_requests.c). */
 #define HM_DNS_REQUEST_EXPORT 5u
 

@@ -111,13 +111,15 @@ static enum hm_status check_room(struct plan *plan)
     return HM_OK;
 }
 
-static enum hm_status check_import(struct plan *plan, struct hm_bytes body)
+static enum hm_status check_import(struct plan *plan, const struct hm_role_request *request)
 {
-    if (!hm_dns_import_request_read(body, &plan->arena, &plan->ask) ||
+    if (!hm_dns_import_request_read(request->body, &plan->arena, &plan->ask) ||
         plan->ask.names.items_count > HM_DNS_IMPORT_NAMES_MAX) {
         hm_buf_append_text(&plan->why, "malformed import request");
         return HM_BAD_BYTES;
     }
+    /* The sender of this request type may lack the permission to write. */
+    plan->ask.checks = plan->ask.checks || request->number == HM_DNS_REQUEST_CHECK_IMPORT;
     plan->zone = hm_dns_text(&plan->arena, plan->ask.zone);
     if (hm_dns_name_parse(plan->zone, &plan->zone_name) != HM_OK ||
         !hm_dns_accepts_records(plan->dns->ctx, plan->zone)) {
@@ -143,10 +145,12 @@ static enum hm_status check_import(struct plan *plan, struct hm_bytes body)
 static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
     struct plan plan = {.dns = dns, .records = hm_module_records(dns->ctx)};
-    if (!dns->complete || request->number != HM_DNS_REQUEST_IMPORT) {
+    bool is_import =
+        request->number == HM_DNS_REQUEST_IMPORT || request->number == HM_DNS_REQUEST_CHECK_IMPORT;
+    if (!dns->complete || !is_import) {
         return false;
     }
-    enum hm_status status = check_import(&plan, request->body);
+    enum hm_status status = check_import(&plan, request);
     if (status == HM_OK && !plan.ask.checks) {
         static const struct hm_dns_written then = {
             .conflict = "one of the names was changed concurrently. Repeat the import; the records "
