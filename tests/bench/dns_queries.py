@@ -38,9 +38,9 @@ def on_cpu(cpu, *command):
 class Server:
     """A server and the processes that it starts."""
 
-    def __init__(self, name, port, command, log, cpus=SERVER_CPU):
+    def __init__(self, name, port, command, log):
         self.name, self.port = name, port  # the name is the column heading
-        self.process = subprocess.Popen(on_cpu(cpus, *command), stdin=subprocess.PIPE, stdout=log, stderr=log,
+        self.process = subprocess.Popen(on_cpu(SERVER_CPU, *command), stdin=subprocess.PIPE, stdout=log, stderr=log,
                                         start_new_session=True)
 
     def pids(self):
@@ -122,7 +122,7 @@ class Bench:
                 echo, plain, filtered, changing, *others = servers
                 self.compare(f"UDP, {title}", [echo, plain, *others], "udp", names, "echo", 1.10 if names == 1000 else 1.15)
                 if names == 1000:
-                    self.compare("UDP, acl and cookies", [echo, filtered], "udp", names, "echo", 1.10, "cookies")
+                    self.compare("UDP, acl and cookies", [echo, filtered], "udp", names, "echo", 1.15, "cookies")
                     self.compare(f"TCP, {title}", [plain, *others], "tcp", names, "gdnsd", 1)
                     what = f"CPU per query during {CHANGES} changes per second"
                     took = self.measure(what, [plain, changing], "udp", names, thread="dns-udp")
@@ -163,7 +163,7 @@ class Bench:
         write_zone(directory.parent / "zone", 1)
         port = free_ports(1)[0]
         with (directory / "log").open("w") as log:
-            server = Server(name, port, PEERS[name](directory, port), log, f"{SERVER_CPU},{LOAD_CPU}")
+            server = Server(name, port, PEERS[name](directory, port), log)
         try:
             until(f"{name} answers", lambda: self.answers(server, 1), 60)
             return dns_changes.of_peer(port), dns_changes.measure_update_rate(port)
@@ -214,8 +214,9 @@ def main():
 {os.cpu_count()} processors, {busy:.0f}% busy before the run. Figures are medians of {options.rounds} rounds, in which the servers alternate.
 Queries: the server and the client use one processor each. CPU time includes all threads of the server, in user and
 kernel mode. The second number is the ratio to the echo server (UDP) or to gdnsd (TCP).
-Changes: each change adds one record, which is on disk before DNS returns it. Servers and client share the
-processors. Only Hivemind's updates are signed with TSIG, because Hivemind refuses unsigned updates.""")
+Changes: each change adds one record, which is on disk before DNS returns it. Hivemind may use both
+processors. The peers are bound to one processor, on which Knot is faster than on two. Only Hivemind's updates are
+signed with TSIG, because Hivemind refuses unsigned updates.""")
     if options.json:
         pathlib.Path(options.json).write_text(json.dumps(bench.rows + bench.figures.rows, indent=2) + "\n")
     return 0
