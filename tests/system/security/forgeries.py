@@ -15,6 +15,7 @@ import pathlib
 import random
 import re
 import shlex
+import signal
 import subprocess
 import sys
 
@@ -250,6 +251,7 @@ def main():
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
     for line in "link add eth0 up type veth peer eth1", "link set eth1 up", "address add 10.9.0.1/24 dev eth0":
         subprocess.run(["ip", *line.split()], check=True)
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # after a timeout, print the last rounds and stop nginx
     chance, told = random.Random(seed), []
     with Secure() as cluster, Secure() as elsewhere, contextlib.ExitStack() as stack:
         victims = Victims(cluster, elsewhere, stack)
