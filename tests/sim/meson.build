@@ -42,6 +42,8 @@ foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'rollback'
 endforeach
 # The attacker tries to rename itself to NAME-nginx before `revoke NAME`.
 test('sim_renamed_before_revocation', sim, args: ['byzantine', '357'], suite: 'sim')
+# A control node fails permanently after a restart that is committed, but that its observers have not noticed.
+test('sim_failure_after_restart', sim, args: ['bootstrap', '1072'], suite: 'sim')
 foreach row : module_runs
   test('sim_' + row[0], sim, args: row[1], suite: row[2])
 endforeach

@@ -57,13 +57,17 @@ static void forget_useless(struct hm_node *node)
 
 /* ---- events ---- */
 
+bool hm_known_members_has_missed_restart(const struct hm_node *node, const struct hm_member *member)
+{
+    uint64_t observed_boot = hm_swim_incarnation(&node->swim, &member->id) >> 32;
+    return observed_boot && observed_boot < member->boot;
+}
+
 bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, bool joined)
 {
     struct hm_peer peer = {member->id, member->addr};
     bool needed = is_needed(node, member);
-    /* The leader would ignore a report about a boot that precedes the committed boot. */
-    uint64_t observed_boot = hm_swim_incarnation(&node->swim, &member->id) >> 32;
-    if (joined || (observed_boot && observed_boot < member->boot)) {
+    if (joined || hm_known_members_has_missed_restart(node, member)) {
         hm_swim_forget(&node->swim, node->now, &member->id);
     }
     if (!joined && node->catalog && !hm_member_has_role(member, "host")) {

@@ -8,6 +8,11 @@
  * immediately that the peer's process has exited. */
 #define HM_NODE_HELD 2u
 
+/* Returns true if the member's committed boot is later than the boot that this node's failure
+ * detector last reached. The leader ignores reports about such an earlier boot. */
+bool hm_known_members_has_missed_restart(const struct hm_node *node,
+                                         const struct hm_member *member);
+
 /* Updates the slice after a member has joined or changed. Returns false if this node does not
  * need the member, and has dropped it from the view. */
 bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, bool joined);

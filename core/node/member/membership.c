@@ -94,8 +94,17 @@ static struct hm_message report_on(const struct hm_node *node, const struct hm_i
                   .gone = gone);
 }
 
+/* Reports to the control nodes that the target is gone, or is back. A target may fail so soon after
+ * a restart that this node never reaches the new boot. The committed restart then refutes the
+ * finding, so that the next probes and the next report are about the new boot. */
 static void report_member(struct hm_node *node, const struct hm_id *target, bool gone)
 {
+    const struct hm_member *member = hm_members_find(&node->view->members, target);
+    if (gone && member && hm_known_members_has_missed_restart(node, member)) {
+        (void)hm_swim_input(&node->swim, node->now, &(struct hm_peer){.id = *target},
+                            &HM_MSG(alive, .target = *target, .incarnation = member->boot << 32));
+        return;
+    }
     struct hm_message message = report_on(node, target, gone);
     send_to_control(node, &message);
 }
