@@ -37,13 +37,11 @@ foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500',
 endforeach
 foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'rollback', 'relayed', 'wiped_bootstrap_node',
     'boot_not_persisted', 'node_rollback', 'replaced', 'role_returns', 'role_ends_offline',
-    'cluster_not_persisted', 'two_releases', 'recovery', 'restore', 'lease_holder_fails']
+    'cluster_not_persisted', 'two_releases', 'recovery', 'restore', 'lease_holder_fails', 'failure_after_restart']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach
 # The attacker tries to rename itself to NAME-nginx before `revoke NAME`.
 test('sim_renamed_before_revocation', sim, args: ['byzantine', '357'], suite: 'sim')
-# A control node fails permanently after a restart that is committed, but that its observers have not noticed.
-test('sim_failure_after_restart', sim, args: ['bootstrap', '1072'], suite: 'sim')
 foreach row : module_runs
   test('sim_' + row[0], sim, args: row[1], suite: row[2])
 endforeach

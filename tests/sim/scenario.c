@@ -435,6 +435,7 @@ const struct sim_kind sim_core_scenarios[] = {
     {"relayed", run_relayed},
     {"wiped_bootstrap_node", scenario_wiped_bootstrap_node},
     {"boot_not_persisted", scenario_boot_not_persisted},
+    {"failure_after_restart", scenario_failure_after_restart},
     {"node_rollback", scenario_node_rollback},
     {"replaced", scenario_replaced},
     {"role_returns", scenario_role_returns},

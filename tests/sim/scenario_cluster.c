@@ -2,6 +2,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
+#include "core/engine/swim_internal.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/node/runtime/module_internal.h"
@@ -153,6 +154,37 @@ bool scenario_boot_not_persisted(uint64_t seed, bool loud, struct sim_totals *to
     if (!cluster.world.failed) {
         settle();
     }
+    return finish(why);
+}
+
+/* ---- a failure right after a restart ---- */
+
+/* A control node commits its restart, and fails permanently before any observer has reached the
+ * new boot. The cluster must still remove the node. */
+bool scenario_failure_after_restart(uint64_t seed, bool loud, struct sim_totals *totals,
+                                    char why[256])
+{
+    (void)totals;
+    begin(seed, loud);
+    settle();
+    size_t slot = (size_t)sim_between(&cluster.world, 0, cluster.control_count - 1);
+    struct cluster_node *victim = &cluster.nodes[slot];
+    uint64_t first_incarnation = victim->node->swim.incarnation;
+    lose_power(slot, false);
+    settle();
+    cluster_crash(&cluster, slot, true);
+    sim_net_died(&cluster.net, slot, false);
+    victim->gone = true;
+    cluster_run(&cluster, cluster.world.now + STEP_MS); /* delivers the victim's last messages */
+    HM_EACH(cluster.nodes, cluster.count, observer) {
+        struct hm_swim_member *observed =
+            observer->runs ? hm_swim_find(&observer->node->swim, &victim->id) : NULL;
+        if (observed) {
+            observed->incarnation = first_incarnation;
+        }
+    }
+    cluster_run(&cluster, cluster.world.now + 20000);
+    settle();
     return finish(why);
 }
 
