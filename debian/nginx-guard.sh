@@ -7,7 +7,7 @@
 #   node-files      /etc/hivemind and /var/lib/hivemind, and the nginx files of `init` if they use the former
 #
 # The files are parsed here because `nginx -T` prints nothing if the configuration has an unrelated error.
-if [ -x /usr/sbin/nginx ]; then
+if command -v nginx >/dev/null; then
     perl - "$deleted" <<'PERL' || exit 1
 use strict;
 use warnings;
@@ -96,8 +96,8 @@ sub is_broken_by_deletion {
 my %is_reported;
 for my $directive (grep { is_broken_by_deletion($_) } @directives) {
     next if $is_reported{$directive->{file}}++;
-    printf STDERR "cannot %s %s: %s needs it (%s), and nginx would not start again. "
-        . "Remove the Hivemind settings from that file, then repeat the command.\n",
+    printf STDERR "cannot %s %s: %s needs it (%s), and nginx would not start again. " .
+        "Remove the Hivemind settings from that file, then repeat the command.\n",
         $deleted eq 'node-files' ? 'purge' : 'remove', $ENV{DPKG_MAINTSCRIPT_PACKAGE} // 'the package',
         $directive->{file}, "@{$directive->{words}}";
 }
