@@ -203,8 +203,7 @@ static const struct row rows[] = {
 };
 
 const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
-    [HM_CALL_HOST] = {.submitted = hm_modules_config_submitted,
-                      .untaken = hm_local_services_on_unaccepted},
+    [HM_CALL_HOST] = {.submitted = hm_modules_config_submitted},
     [HM_CALL_START] = {.submitted = hm_event_log_start_submitted},
     [HM_CALL_LEAVE] = {.submitted = hm_commands_leave_submitted,
                        .expired = hm_commands_leave_expired},

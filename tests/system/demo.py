@@ -309,8 +309,8 @@ def a_host_comes_and_dies(cluster, story, has_nginx):
     until("web-3 is removed", lambda: "web-3" not in cluster.names())
 
 
-def announce(cluster, service, port, check=True):
-    return cluster.ask("web-1", "announce", service, port, check=check)
+def announce(cluster, service, port, *options, check=True):
+    return cluster.ask("web-1", "announce", service, port, *options, check=check)
 
 
 def the_leader_dies(cluster, story):
@@ -345,7 +345,7 @@ def without_quorum(cluster, story, has_nginx):
     cluster.start("web-3")
     cluster.kill("web-2")
     start = time.monotonic()
-    done = announce(cluster, "frozen", 7003, check=False)
+    done = announce(cluster, "frozen", 7003, "--timeout", "1s", check=False)
     story.fact((done.stdout + done.stderr).strip())
     if done.returncode != 5:
         raise Failed(f"announce without quorum exits {done.returncode}, not 5")

@@ -22,13 +22,11 @@
 struct hm_local_services {
     struct hm_buf config; /* message host_config; empty: nothing was published */
     struct hm_version version;
-    uint64_t submit_call; /* call id of the pending submission; 0: none */
-    hm_ms answered_at;    /* time of the last commit */
-    hm_ms submit_at;      /* earliest time for the next submission after a rejection */
-    bool expired;         /* the last submit was older than this node's log session */
-    bool is_outdated;     /* two consecutive submits expired: the disk was rolled back */
-    /* The submit was not accepted, because the control plane has no quorum. */
-    bool unacknowledged;
+    uint64_t submit_call;        /* call id of the pending submission; 0: none */
+    hm_ms answered_at;           /* time of the last commit */
+    hm_ms submit_at;             /* earliest time for the next submission after a rejection */
+    bool expired;                /* the last submit was older than this node's log session */
+    bool is_outdated;            /* two consecutive submits expired: the disk was rolled back */
     struct hm_version submitted; /* the version that `submit_call` submits */
     struct hm_version committed; /* the newest committed version */
     uint64_t committed_index;
@@ -109,17 +107,10 @@ static void pump_host(struct hm_node *node)
     own->submit_call = hm_outgoing_submit(node, &request, HM_CALL_HOST, 0, HM_NEVER);
 }
 
-void hm_local_services_on_unaccepted(struct hm_node *node, const struct hm_call *call)
-{
-    struct hm_local_services *own = node->local_services;
-    own->unacknowledged = own->unacknowledged || call->id == own->submit_call;
-}
-
 void hm_local_services_submitted(struct hm_node *node, const struct hm_submitted *answer)
 {
     struct hm_local_services *own = node->local_services;
     own->submit_call = 0;
-    own->unacknowledged = false;
     /* The request predates this node's removal and readmission, so resubmit immediately. If that
      * request has also expired, the data directory was rolled back. */
     bool at_once = answer->status == HM_SESSION_EXPIRED && !own->expired;
@@ -242,11 +233,6 @@ static void free_host(struct hm_node *node)
 bool hm_local_services_is_outdated(const struct hm_node *node)
 {
     return node->local_services->is_outdated;
-}
-
-bool hm_local_services_lacks_quorum(const struct hm_node *node)
-{
-    return node->local_services->unacknowledged;
 }
 
 const struct hm_version *hm_local_services_committed_version(const struct hm_node *node)

@@ -12,8 +12,6 @@ void hm_local_services_submitted(struct hm_node *node, const struct hm_submitted
 /* Handles a request to transfer the virtual hosts of an offline service to a service of this
  * host. */
 void hm_local_services_on_takeover(struct hm_node *node, const struct hm_request *request);
-/* Hook of HM_CALL_HOST. */
-void hm_local_services_on_unaccepted(struct hm_node *node, const struct hm_call *call);
 
 /* Handle a consumer's acknowledgment of a push, and a consumer's request for a push. */
 void hm_local_services_on_pushed(struct hm_node *node, const struct hm_sender *sender,
@@ -23,8 +21,6 @@ void hm_local_services_on_pull(struct hm_node *node, const struct hm_sender *sen
 
 /* Returns true if the log rejects the submits as expired, because the disk was rolled back. */
 bool hm_local_services_is_outdated(const struct hm_node *node);
-/* Returns true if the last submit was not accepted because the control plane has no quorum. */
-bool hm_local_services_lacks_quorum(const struct hm_node *node);
 /* Return the newest committed version of this node's config, and the index of its event. */
 const struct hm_version *hm_local_services_committed_version(const struct hm_node *node);
 uint64_t hm_local_services_committed_index(const struct hm_node *node);

@@ -25,8 +25,6 @@
 #define CHANGE_WAITS_MAX 256u
 /* Maximum wait; less than the 60 s after which a request is dropped. */
 #define WAIT_MS 55000u
-/* Time without a quorum that is reported; longer than two election rounds. */
-#define NO_QUORUM_MS 2000u
 
 /* A zeroed struct is an empty list. */
 struct hm_propagation_reports {
@@ -268,13 +266,12 @@ static bool is_served(const struct hm_change_wait *wait)
            !HM_FIND(wait->awaited, wait->awaited_count, awaited, !awaited->serves);
 }
 
-/* Returns true if the report is complete: all consumers serve the change, the change is
- * committed or the control plane has no quorum, and the disk write has succeeded or failed. */
+/* Returns true if the report is complete: the change is committed, all consumers serve the change,
+ * and the disk write has succeeded or failed. A host cannot distinguish a lost quorum from a slow
+ * election, so only the timeout ends the wait for the commit. */
 static bool is_decided(const struct hm_node *node, const struct hm_change_wait *wait)
 {
-    bool reported = hm_local_services_lacks_quorum(node) && node->now >= wait->since + NO_QUORUM_MS;
-    return (wait->committed || reported) && is_served(wait) &&
-           hm_data_write_status(node, wait->write) != HM_BUSY;
+    return wait->committed && is_served(wait) && hm_data_write_status(node, wait->write) != HM_BUSY;
 }
 
 /* Records the result of the first commit that contains the change. Later commits may be retries
@@ -360,9 +357,7 @@ static hm_ms reports_deadline(const struct hm_node *node)
 {
     hm_ms soonest = HM_NEVER;
     HM_EACH(node->propagation_reports->items, node->propagation_reports->count, wait) {
-        hm_ms reported = wait->since + NO_QUORUM_MS;
-        hm_ms due = reported > node->now && reported < wait->until ? reported : wait->until;
-        soonest = hm_min(due, soonest);
+        soonest = hm_min(wait->until, soonest);
     }
     return soonest;
 }

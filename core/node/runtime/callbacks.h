@@ -71,8 +71,6 @@ struct hm_call_hooks {
     /* Only for submits: the log has committed or rejected the request, and the call is finished. */
     void (*submitted)(struct hm_node *node, const struct hm_call *call,
                       const struct hm_submitted *answer);
-    /* Only for submits: no leader accepted the request, which will be retried. */
-    void (*untaken)(struct hm_node *node, const struct hm_call *call);
     /* A response has arrived from another node. */
     void (*answered)(struct hm_node *node, struct hm_call *call, const struct hm_message *answer);
     /* The deadline has passed. The call is removed after this callback. */

@@ -317,9 +317,6 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *send
     *refused += answer->status == HM_BUSY;
     if (hm_call_is_untaken(answer->status)) {
         retry_sooner(node, call, HM_RETRY_STEP_MS);
-        if (hooks->untaken) {
-            hooks->untaken(node, call);
-        }
         return;
     }
     struct hm_submitted reported = *answer;

@@ -322,24 +322,26 @@ TEST(test_without_quorum_nothing_is_removed)
     finish(&cluster);
 }
 
+#define ANNOUNCE_TIMEOUT_MS 5000u
+
 static void send_announce(struct cluster *cluster, size_t number, uint16_t port)
 {
     struct hm_buf bytes = {0};
-    hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_announce,
-                                                   .announce = {.call = 5,
-                                                                .service = hm_name_of("api"),
-                                                                .port = port,
-                                                                .timeout_ms = 3000}});
+    hm_message_encode(&bytes,
+                      &(struct hm_message){.kind = HM_MSG_announce,
+                                           .announce = {.call = 5,
+                                                        .service = hm_name_of("api"),
+                                                        .port = port,
+                                                        .timeout_ms = ANNOUNCE_TIMEOUT_MS}});
     hm_buf_clear(&cluster->reply);
     hm_node_control(cluster->nodes[number], cluster->now, 1, hm_buf_view(&bytes));
     drain(cluster, number);
     hm_buf_fini(&bytes);
 }
 
-static const struct hm_change_report *announce_on(struct cluster *cluster, size_t number,
-                                                  struct hm_arena *arena, struct hm_message *out)
+static const struct hm_change_report *await_report(struct cluster *cluster, struct hm_arena *arena,
+                                                   struct hm_message *out)
 {
-    send_announce(cluster, number, 9000);
     for (hm_ms until = cluster->now + 6000; cluster->reply.size == 0 && cluster->now < until;) {
         step(cluster);
     }
@@ -347,6 +349,13 @@ static const struct hm_change_report *announce_on(struct cluster *cluster, size_
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_change_report, arena, out),
         HM_OK);
     return &out->change_report;
+}
+
+static const struct hm_change_report *announce_on(struct cluster *cluster, size_t number,
+                                                  struct hm_arena *arena, struct hm_message *out)
+{
+    send_announce(cluster, number, 9000);
+    return await_report(cluster, arena, out);
 }
 
 static bool is_suspect(const struct cluster *cluster, size_t consumer, size_t host)
@@ -456,6 +465,24 @@ TEST(test_a_change_waits_for_the_election_alone)
     }
 }
 
+TEST(test_announce_succeeds_if_the_quorum_returns_within_the_timeout)
+{
+    struct cluster cluster = {0};
+    struct hm_arena arena = {0};
+    struct hm_message message;
+    start_seven(&cluster);
+    cluster.dead[1] = cluster.dead[2] = true;
+    run_for(&cluster, 1000);
+    send_announce(&cluster, 5, 9000);
+    run_for(&cluster, ANNOUNCE_TIMEOUT_MS / 2);
+    cluster.dead[1] = cluster.dead[2] = false;
+    const struct hm_change_report *report = await_report(&cluster, &arena, &message);
+    assert_int_equal(report->status, HM_OK);
+    assert_true(report->index > 0);
+    hm_arena_fini(&arena);
+    finish(&cluster);
+}
+
 TEST(test_without_quorum_a_change_is_pushed)
 {
     struct cluster cluster = {0};
@@ -467,7 +494,7 @@ TEST(test_without_quorum_a_change_is_pushed)
     hm_ms before = cluster.now;
     const struct hm_change_report *report = announce_on(&cluster, 5, &arena, &message);
     assert_int_equal(report->status, HM_NOT_COMMITTED);
-    assert_true(cluster.now - before < 2100); /* sooner than the full timeout */
+    assert_in_range(cluster.now - before, ANNOUNCE_TIMEOUT_MS, ANNOUNCE_TIMEOUT_MS + 100);
     assert_int_equal(report->index, 0);
     assert_int_equal(report->serving[0].served, 2);
     assert_int_equal(instances(&cluster, 4, "api"), 1);
