@@ -18,12 +18,11 @@ enum hm_check_what {
 };
 
 /* The syntax is WHAT[:PORT][/PATH], followed by optional fields such as " every=10000". WHAT is
- * `none`, `tcp`, `reported` (the result is reported from outside), `https`, or empty for HTTP. */
+ * `none`, `tcp`, `told` (the result is reported from outside), `https`, or empty for HTTP. */
 struct hm_check_tag {
     enum hm_check_what what;
-    uint32_t port;     /* port to check; 0: the service's port */
-    uint32_t every_ms; /* check interval; 0: the default. For `reported`: the TTL of a report; 0: no
-                          TTL */
+    uint32_t port;       /* port to check; 0: the service's port */
+    uint32_t every_ms;   /* check interval; 0: the default. For `told`: a report's TTL; 0: none */
     uint32_t timeout_ms; /* check timeout; 0: the default */
     uint32_t fall;       /* consecutive failures until the check is failing; 0: the default */
     uint32_t gone_ms;    /* withdraw the service after failing this long; 0: never */
