@@ -25,7 +25,9 @@ SEED = int(os.environ.get("HIVEMIND_FAULTS_SEED", "0")) or random.SystemRandom()
 LIBRARY = os.environ.get("HIVEMIND_POWER")
 NAME = "audit"
 NODES = 3
-DISK_MIB = 96
+# A disk must be full only during a fault. A long run needs 80 MiB for the journal before compaction, 16 MiB for the
+# reserve file, and space for two snapshots and for the undo records of power.c.
+DISK_MIB = 160
 
 
 def short(wrong):
