@@ -227,7 +227,7 @@ static void send_probe_ping(struct hm_swim *swim, hm_ms now, struct hm_swim_memb
     hm_ms gap = direct_until > now ? (direct_until - now) / 2 : 0;
     hm_ms most = probe->timeout_ms / TRIES + answer_time(swim, member);
     probe->tries++;
-    probe->try_at = probe->tries < TRIES ? now + hm_min(gap, most) : HM_NEVER;
+    probe->try_at = probe->tries < TRIES && !probe->indirect ? now + hm_min(gap, most) : HM_NEVER;
     if (member->refusals) {
         probe->try_at = now + REFUSED_TRY_MS;
     } else if (member->state == HM_SWIM_STATE_GONE) {
@@ -367,6 +367,7 @@ static void request_indirect_probes(struct hm_swim *swim, struct hm_swim_member 
     message.probe_request.target = member->peer.id;
     message.probe_request.target_addr = member->peer.addr;
     probe->indirect = true;
+    probe->try_at = HM_NEVER;
     for (size_t i = 0; i < all && wanted > 0; i++) { /* selection sampling (Knuth 3.4.2, S) */
         const struct hm_swim_member *subject = i < swim->count ? &swim->members[i] : NULL;
         bool fit = !subject || (subject != member && subject->state == HM_SWIM_STATE_ALIVE);
@@ -393,7 +394,7 @@ static void continue_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
         }
     } else if (now >= direct_until + probe->timeout_ms) {
         probe_failed(swim, now, member);
-    } else if (!probe->indirect && now >= probe->try_at) {
+    } else if (now >= probe->try_at) {
         send_probe_ping(swim, now, member);
     }
 }
@@ -708,13 +709,15 @@ enum hm_status hm_swim_input(struct hm_swim *swim, hm_ms now, const struct hm_pe
     return status;
 }
 
-/* Returns true if a probe is in flight and may still be acked. A new probe would void that ack. */
-static bool awaits_answer(const struct hm_swim *swim, hm_ms now,
-                          const struct hm_swim_member *member)
+/* Pings a member soon after a connection has failed or a ping was refused. A running probe is never
+ * restarted: that would void its ack, and repeated failures would postpone its timeout forever. */
+static void ping_soon(struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
 {
-    const struct hm_swim_probe *probe = &member->probe;
-    return probe->active &&
-           (!probe->indirect || now < probe->begun + ANSWERS / 2 * answer_time(swim, member));
+    if (member->probe.active) {
+        member->probe.try_at = hm_min(member->probe.try_at, now + REFUSED_TRY_MS);
+    } else {
+        begin_probe(swim, now, member, false);
+    }
 }
 
 void hm_swim_look(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
@@ -722,8 +725,8 @@ void hm_swim_look(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
     struct hm_swim_member *member = hm_swim_find(swim, id);
     bool settled =
         member && (member->state == HM_SWIM_STATE_STOPPING || member->state == HM_SWIM_STATE_GONE);
-    if (member && !settled && !awaits_answer(swim, now, member)) {
-        begin_probe(swim, now, member, false);
+    if (member && !settled) {
+        ping_soon(swim, now, member);
         hm_swim_plan(swim);
         hm_swim_check(swim, now);
     }
@@ -762,10 +765,8 @@ void hm_swim_refused(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
     }
     if (is_crash(swim, now, member)) {
         report_gone(swim, member);
-    } else if (!awaits_answer(swim, now, member)) {
-        begin_probe(swim, now, member, false);
-    } else if (member->probe.try_at > now + REFUSED_TRY_MS) {
-        member->probe.try_at = now + REFUSED_TRY_MS;
+    } else {
+        ping_soon(swim, now, member);
     }
     hm_swim_plan(swim);
     hm_swim_check(swim, now);

@@ -33,10 +33,8 @@ hm_ms hm_swim_state_due(const struct hm_swim_member *member)
 static hm_ms probe_due(const struct hm_swim_probe *probe)
 {
     hm_ms direct_until = probe->begun + probe->timeout_ms;
-    if (probe->indirect) {
-        return direct_until + probe->timeout_ms;
-    }
-    return hm_min(probe->try_at, direct_until);
+    hm_ms phase_until = probe->indirect ? direct_until + probe->timeout_ms : direct_until;
+    return hm_min(probe->try_at, phase_until);
 }
 
 static void earlier_time(hm_ms *due, hm_ms other)
