@@ -3,6 +3,7 @@ same answers, follow changes, and stop answering when the zone has expired."""
 
 import contextlib
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -56,7 +57,7 @@ class Primary:
     def start(self):
         with (self.directory / "log").open("a") as log:
             self.process = subprocess.Popen(self.command, stdout=log, stderr=log, stdin=subprocess.DEVNULL,
-                                            cwd=self.directory)
+                                            cwd=self.directory, process_group=0)
 
     def write(self, records):
         self.count += 1
@@ -70,12 +71,14 @@ class Primary:
         self.process.send_signal(signal.SIGHUP)
 
     def stop(self):
+        if self.process.returncode is not None:
+            return
         self.process.terminate()
-        try:
+        with contextlib.suppress(subprocess.TimeoutExpired):
             self.process.wait(system.DEADLINE_S)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            self.process.wait()
+        with contextlib.suppress(ProcessLookupError):  # NSD's child processes can outlive their parent
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
 
 
 class Nsd(Primary):
