@@ -85,4 +85,5 @@ test('sim_planted', sim_planted, suite: 'plain_simulations', timeout: 240,
     'any_certificate', 'any_root_admits', 'many_ids_per_key', 'revocation_keeps_key', 'revocation_keeps_secret',
     'revoked_member_is_trusted', 'secret_for_any_role', 'sends_to_any_peer', 'allows_impersonation', 'accepts_any_role',
     'writes_records_of_any_role'] + module_bugs)
-test('sim_planted_all', sim_planted, args: ['--planted'], suite: 'long_simulations', timeout: 3600)
+# This test is the longest and uses one core, so it starts first.
+test('sim_planted_all', sim_planted, args: ['--planted'], suite: 'long_simulations', timeout: 3600, priority: 1)
