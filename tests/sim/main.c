@@ -2,6 +2,7 @@
  * seed. */
 #include "tests/sim/run.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +11,8 @@
 #include <unistd.h>
 
 #define JOBS_MAX 64
+/* Freed memory stays in the heap for the next seed. Returning it would cost a fifth of the time. */
+#define HEAP_RETAINED_BYTES (32 << 20)
 
 static const char usage[] =
     "sim [KIND] SEED               replay a seed with its trace\n"
@@ -123,6 +126,8 @@ int main(int argc, char **argv)
     uint64_t seeds = 0;
     uint64_t from = 1;
     uint64_t jobs = 1;
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_RETAINED_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 8 * HEAP_RETAINED_BYTES);
     if (argc > 1 && strcmp(argv[1], "--scenario") == 0) {
         return sim_scenario(argc > 2 ? argv[2] : NULL, argc > 3 ? strtoull(argv[3], NULL, 10) : 1);
     }
