@@ -29,6 +29,7 @@
 #define LOOK_MS      20u
 #define IN_MS        20000u
 #define FOLLOW_MS    5000u
+#define GRACE_MS     10000u /* unresponsive hosts may only be lagging, and stay members this long */
 #define SETTLE_MS    25000u /* hosts that died during the outage are removed by then */
 #define LATE_HOSTS   8u     /* hosts that start after the backup, if there is one */
 #define HEADER_BYTES 9u     /* the sender's mark and the brief flag */
@@ -306,6 +307,18 @@ static uint32_t count_members(const struct crowd *crowd, uint32_t control, bool 
     return count;
 }
 
+/* Counts the members in this control node's view whose machines do not respond. */
+static uint32_t count_unresponsive(const struct crowd *crowd, uint32_t control)
+{
+    uint32_t count = 0;
+    const struct hm_view *view = hm_node_view(crowd->nodes[control].node);
+    for (uint32_t i = FIRST_HOST; i < crowd->count; i++) {
+        struct hm_addr addr = addr_of(i);
+        count += crowd->nodes[i].silent && hm_members_find_addr(&view->members, &addr);
+    }
+    return count;
+}
+
 static uint32_t count_followers(const struct crowd *crowd, uint64_t generation)
 {
     uint32_t count = 0;
@@ -413,6 +426,7 @@ static void watch(struct crowd *crowd, uint32_t survivor, bool restores)
     hm_ms begun = world->now;
     uint32_t living = count_living(crowd);
     uint64_t generation = hm_node_generation(crowd->nodes[survivor].node);
+    uint32_t unresponsive = count_unresponsive(crowd, survivor);
     hm_ms followed = 0;
     while (!world->failed && world->now < begun + SETTLE_MS) {
         run_until(crowd, world->now + LOOK_MS);
@@ -424,6 +438,9 @@ static void watch(struct crowd *crowd, uint32_t survivor, bool restores)
         if (in < least || served < living) {
             sim_fail(world, "%u of %u hosts that live are members, %u are served", in, living,
                      served);
+        } else if (world->now < begun + GRACE_MS &&
+                   count_unresponsive(crowd, survivor) < unresponsive) {
+            sim_fail(world, "an unresponsive host was removed during its grace period");
         } else if (!followed && follow == living) {
             followed = world->now - begun;
             sim_trace(world, "all %u hosts follow after %u ms", living, (unsigned)followed);
