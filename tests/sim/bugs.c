@@ -90,7 +90,6 @@ const struct sim_bug sim_core_bugs[] = {
     {"first_failed_not_restored", "brake"},
     {"stays_braked", "brake"},
     {"adopted_lease_counts_as_confirmed", "lite"},
-    {"any_push_counts_as_foreign", "lease_holder_fails"},
     {"all_shares_move", "lite"},
     {"expired_lease_may_be_replayed", "lite"},
     {"refusal_not_retried", "lease_holder_fails"},

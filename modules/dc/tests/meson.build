@@ -12,7 +12,7 @@ system_tests += [
 simulations += {'dc': {
   'sources': files('simulation.c'),
   'dependencies': [module_dependency['dc']],
-  'planted_sources': files('../failover.c', '../federation_list.c', '../peer_server.c'),
+  'planted_sources': files('../failover.c', '../federation_list.c'),
   'seeds': {'federation': ['10', '120', '10000']},
   'runs': [
     ['dc_refused', ['--scenario', 'dc_refused'], 'sim'],

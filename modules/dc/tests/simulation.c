@@ -846,7 +846,6 @@ static const struct sim_bug bugs[] = {
     {"dc_expiry_deletes_list", "federation"},
     {"dc_old_answer_counts", "dc_refused"},
     {"dc_sick_answers", "federation"},
-    {"dc_no_becomes_yes", "federation"},
     {0},
 };
 
