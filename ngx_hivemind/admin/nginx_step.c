@@ -180,7 +180,8 @@ static void print_failure(const struct hm_buf *error, const struct timespec *sta
 }
 
 /* Starts nginx, or reloads it, which loses no requests. Also reloads if nginx is older than the
- * files or has left the cluster, because an earlier run may have been interrupted. */
+ * files, or if its node is not running or has left the cluster, because an earlier run may have
+ * been interrupted. */
 static int start_nginx(struct hm_setup_steps *steps, bool changed)
 {
     static const char *const files[] = {HM_SETUP_NGINX_NODE,
@@ -196,8 +197,9 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
     clock_gettime(CLOCK_REALTIME, &now);
     hm_unit_look(UNIT, &unit);
     bool active = strcmp(unit.active, "active") == 0;
-    changed = changed || hm_process_is_older(unit.pid, true, files) ||
-              hm_setup_query_nginx(steps->plan, NULL) == HM_REMOVED;
+    enum hm_status node = hm_setup_query_nginx(steps->plan, NULL);
+    changed = changed || node == HM_REMOVED || node == HM_UNREACHABLE ||
+              hm_process_is_older(unit.pid, true, files);
     if (!active || !unit.enabled) {
         status = hm_unit_run_verb("enable", "--now", UNIT, &error);
     }

@@ -271,6 +271,12 @@ def test_files_of_the_operator():
         assert "does not serve zone corp.internal" in done.stderr, done
 
 
+def find_nginx_processes(host, title):
+    """Returns the process IDs of the nginx processes that have this title."""
+    paths = host.run(f"grep -las '^nginx: {title}' /proc/[0-9]*/cmdline", check=False).stdout.split()
+    return {int(path.split("/")[2]) for path in paths}
+
+
 def test_changed_by_hand():
     """What runs with older files than those that are here is started again."""
     with machine.Machine("one", ADDRESS) as one:
@@ -286,6 +292,16 @@ def test_changed_by_hand():
         one.run("mkdir /root/kept; mv /etc/nginx/*/*hivemind.conf /root/kept; systemctl reload nginx")
         until("nginx runs without them", lambda: fetch("web.new.test")[0] == 200)
         one.run("mv /root/kept/80* /etc/nginx/modules-enabled; mv /root/kept/* /etc/nginx/conf.d")
+        assert "reloaded nginx.service" in one.run("hivemind init").stdout
+        check_second_run(one)
+
+        # The same, but a respawned worker is younger than the files.
+        one.run("mv /etc/nginx/*/*hivemind.conf /root/kept; systemctl reload nginx")
+        until("the nginx node has exited", lambda: not find_nginx_processes(one, "hivemind node"))
+        one.run("mv /root/kept/80* /etc/nginx/modules-enabled; mv /root/kept/* /etc/nginx/conf.d")
+        workers = find_nginx_processes(one, "worker process")
+        one.run(f"kill -KILL {max(workers)}")
+        until("the worker is respawned", lambda: find_nginx_processes(one, "worker process") - workers)
         assert "reloaded nginx.service" in one.run("hivemind init").stdout
         check_second_run(one)
 
