@@ -25,6 +25,8 @@ simulations += {'store': {
   'runs': [
     # A replica that was rolled back writes with timestamps that other replicas have already seen.
     ['store_rollback', ['store', '2009', '9'], 'sim'],
+    # A replica that was rolled back writes a row whose deletion the other replicas have forgotten.
+    ['store_forgotten_deletion', ['store', '5375'], 'sim'],
   ],
   'planted_bugs': ['deletions_forgotten_by_age', 'push_behind_a_gap', 'push_of_a_forgotten_time', 'vector_without_rows',
     'writer_outlives_restart', 'old_image_goes_on', 'follower_skips_changes'],

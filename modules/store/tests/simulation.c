@@ -56,7 +56,11 @@ struct letter {
 struct written {
     struct hm_buf row; /* message store_row */
     uint64_t writer, time;
+    unsigned key; /* number of the row's key */
     bool lost;
+    /* A rolled-back replica made this write without an earlier write of the same row, whose
+     * deletion other replicas may have forgotten. The replicas only have to agree on that row. */
+    bool is_blind;
 };
 
 /* A client that follows all rows, and switches between replicas. */
@@ -397,14 +401,37 @@ static void ask_another(struct store_world *world, struct node *node, size_t shi
 
 /* ---- clients ---- */
 
+/* Returns true if a rollback has removed a write of this key from `node`, and the write is so old
+ * that another replica would have forgotten a deletion of that age. */
+static bool lacks_forgotten_write(const struct store_world *world, const struct node *node,
+                                  unsigned key)
+{
+    uint64_t forgotten = 0;
+    for (size_t i = 0; i < REPLICAS; i++) {
+        forgotten = hm_max(forgotten, world->nodes[i].replica.has.forgotten);
+    }
+    for (size_t i = 0; i < world->write_count && world->sets_back; i++) {
+        const struct written *written = &world->writes[i];
+        if (written->key == key && !written->lost && !node->held[i] && written->time <= forgotten) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void remember_write(struct store_world *world, struct node *node)
 {
     const struct hm_store_replica *replica = &node->replica;
     for (size_t i = 0; i < replica->pushed_count && world->write_count < WRITES_MAX; i++) {
+        const struct hm_store_row *row = &replica->pushed[i];
+        unsigned key = (unsigned)((row->key.data[1] - '0') * 10 + row->key.data[2] - '0');
+        bool is_blind = lacks_forgotten_write(world, node, key);
         node->held[world->write_count] = true;
         struct written *written = &world->writes[world->write_count++];
-        const struct hm_store_row *row = &replica->pushed[i];
-        *written = (struct written){.writer = row->cells[0].writer, .time = row->cells[0].time};
+        *written = (struct written){.writer = row->cells[0].writer,
+                                    .time = row->cells[0].time,
+                                    .key = key,
+                                    .is_blind = is_blind};
         hm_store_encode(&written->row,
                         &(struct hm_store_message){.kind = HM_KIND_store_row, .store_row = *row});
     }
@@ -597,6 +624,18 @@ static void read_rows(struct store_world *world, struct node *node, struct hm_bu
     }
 }
 
+/* Writes the row with this key to `out`, if readers of the replica see the row. */
+static void read_row(struct store_world *world, struct node *node, const char *key,
+                     struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, rows);
+    read_rows(world, node, &rows);
+    const char *line = strstr(hm_buf_text(&rows), key);
+    if (line) {
+        hm_buf_append(out, line, strcspn(line, "\n") + 1);
+    }
+}
+
 /* Writes the expected rows to `out`, by merging all writes that were not lost. */
 static void merge_writes(struct store_world *world, struct hm_buf *out)
 {
@@ -605,6 +644,11 @@ static void merge_writes(struct store_world *world, struct hm_buf *out)
         char key[16];
         struct hm_store_row row = {0};
         snprintf(key, sizeof key, "k%02u", k);
+        if (HM_FIND(world->writes, world->write_count, one,
+                    one->key == k && one->is_blind && !one->lost)) {
+            read_row(world, &world->nodes[0], key, out);
+            continue;
+        }
         for (size_t i = 0; i < world->write_count; i++) {
             struct hm_store_message message;
             const struct written *written = &world->writes[i];
