@@ -17,6 +17,8 @@ simulations += {'dc': {
   'runs': [
     ['dc_refused', ['--scenario', 'dc_refused'], 'sim'],
     ['dc_returns', ['--scenario', 'dc_returns'], 'sim'],
+    # Two data centers force conflicting removals.
+    ['dc_conflicting_removals', ['federation', '4973'], 'sim'],
     ['dc_add', ['--scenario', 'dc_add'], 'plain_simulations'],
   ],
   'planted_bugs': ['dc_yes_for_any_list', 'dc_promise_freezes_nothing', 'dc_lost_counts_as_one', 'dc_old_list_brings_back',

@@ -171,6 +171,13 @@ static void check_step(struct dc *dc, const struct hm_dc_record *own)
         fed.decisions++;
         check_decision(number, before);
     }
+    /* Two forced removals can produce two lists with the same number. If the list that removed this
+     * DC loses, the removal is void. */
+    if (before->left_count && before->left[0].federation == own->list.federation &&
+        before->left[0].number == own->list.number &&
+        strcmp(own->list.by.text, before->left[0].by.text) > 0) {
+        dc->left = 0;
+    }
     if (own->list.federation && own->list.federation == dc->left) {
         sim_fail(&fed.world, "dc%02zu is back, and nobody has invited it", number);
     }
