@@ -16,16 +16,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPLICAS    4u
-#define STEP_MS     3000u
-#define STEPS       900u
-#define CALM_STEP   500u /* no faults from this step on */
-#define AWAY_STEPS  300u /* offline steps until a replica is removed from the list */
-#define KEYS        40u
-#define START_MS    UINT64_C(1800000000000)
-#define MESSAGES    4096u
-#define WRITES_MAX  2000u
-#define IMAGE_BYTES 128
+#define REPLICAS     4u
+#define STEP_MS      3000u
+#define STEPS        900u
+#define CALM_STEP    500u /* no faults from this step on */
+#define AWAY_STEPS   300u /* offline steps until a replica is removed from the list */
+#define NOTICE_STEPS 10u  /* steps in which the other replicas usually notice a rollback */
+#define KEYS         40u
+#define START_MS     UINT64_C(1800000000000)
+#define MESSAGES     4096u
+#define WRITES_MAX   2000u
+#define IMAGE_BYTES  128
 
 struct node {
     struct hm_store_replica replica;
@@ -35,7 +36,8 @@ struct node {
     int64_t skew_ms;
     uint64_t away_until; /* a step number */
     uint64_t away_since;
-    uint64_t leaves_after; /* offline steps until removal */
+    uint64_t leaves_after;   /* offline steps until removal */
+    uint64_t rolled_back_at; /* a step number; 0: never */
     uint32_t added;
     uint32_t start; /* messages to an earlier start do not arrive */
     bool listed;
@@ -200,10 +202,28 @@ static void hold_pushed(struct store_world *world, struct node *node,
     }
 }
 
-/* Checks that a replica really has the changes that it acknowledged to the writer. */
+/* Returns true if `writer` and another replica were both rolled back just now. */
+static bool is_double_rollback(const struct store_world *world, const struct node *writer)
+{
+    size_t count = 0;
+    bool has_writer = false;
+    HM_EACH(world->nodes, REPLICAS, node) {
+        bool is_recent = node->rolled_back_at && world->step < node->rolled_back_at + NOTICE_STEPS;
+        count += is_recent;
+        has_writer |= is_recent && node == writer;
+    }
+    return has_writer && count > 1;
+}
+
+/* Checks that a replica really has the changes that it acknowledged to the writer. That is not
+ * guaranteed after a double rollback: one rolled-back replica accepts the writer ID of the other
+ * and passes it on, which hides the rollback until the checksums are compared. */
 static void check_held(struct store_world *world, const struct node *node,
                        const struct hm_store_push *push)
 {
+    if (is_double_rollback(world, &world->nodes[HM_STORE_NUMBER(push->writer)])) {
+        return;
+    }
     for (size_t i = 0; i < world->write_count; i++) {
         if (world->writes[i].writer == push->writer && world->writes[i].time == push->time &&
             !node->held[i]) {
@@ -231,6 +251,7 @@ static void restart(struct store_world *world, struct node *node, bool sets_back
     if (sets_back) {
         copy_database(node->anchor, node->image);
         memcpy(node->held, node->held_by_image, sizeof node->held);
+        node->rolled_back_at = world->step;
         node->skew_ms++; /* never restart in the millisecond of the last stop */
     }
     start_node(world, node);
