@@ -215,14 +215,24 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     }
 }
 
+/* Returns true if the record of any dataset has not been applied. */
+static bool has_unapplied_record(const struct hm_store *store)
+{
+    const struct hm_store_dataset *dataset = store->datasets;
+    while (dataset && dataset->index != 0) {
+        dataset = dataset->next;
+    }
+    return dataset != NULL;
+}
+
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_store *store = hm_module_state(ctx);
     hm_store_manage_again(ctx);
+    if (has_unapplied_record(store)) {
+        hm_store_follow_records(ctx, false);
+    }
     for (struct hm_store_dataset *dataset = store->datasets; dataset; dataset = dataset->next) {
-        if (dataset->index == 0) {
-            hm_store_follow_records(ctx, false);
-        }
         hm_store_exchange(ctx, dataset);
         hm_store_resume_waiting(ctx, dataset);
         hm_store_finish_writes(ctx, dataset);
