@@ -631,8 +631,9 @@ static void keep_list(struct store_world *world)
 
 /* ---- checks ---- */
 
-/* Writes all rows that readers of a replica see to `out`. */
-static void read_rows(struct store_world *world, struct node *node, struct hm_buf *out)
+/* Writes the rows that readers of a replica see to `out`: all, or the row with the key `only`. */
+static void read_rows(struct store_world *world, struct node *node, const char *only,
+                      struct hm_buf *out)
 {
     sqlite3_stmt *statement = hm_store_sql(
         &node->replica.file, "SELECT key, fields(cells) FROM kept WHERE ends > ? ORDER BY key", "i",
@@ -640,20 +641,9 @@ static void read_rows(struct store_world *world, struct node *node, struct hm_bu
     while (hm_store_step(&node->replica.file, statement)) {
         struct hm_bytes key = hm_store_column(statement, 0);
         struct hm_bytes row = hm_store_column(statement, 1);
-        hm_buf_printf(out, "%.*s=%.*s\n", (int)key.size, (const char *)key.data, (int)row.size,
-                      (const char *)row.data);
-    }
-}
-
-/* Writes the row with this key to `out`, if readers of the replica see the row. */
-static void read_row(struct store_world *world, struct node *node, const char *key,
-                     struct hm_buf *out)
-{
-    HM_LOCAL(hm_buf, rows);
-    read_rows(world, node, &rows);
-    const char *line = strstr(hm_buf_text(&rows), key);
-    if (line) {
-        hm_buf_append(out, line, strcspn(line, "\n") + 1);
+        if (!only || hm_bytes_equal(key, hm_bytes_of_text(only))) {
+            hm_buf_printf(out, "%.*s=%.*s\n", HM_TEXT(key), HM_TEXT(row));
+        }
     }
 }
 
@@ -667,7 +657,7 @@ static void merge_writes(struct store_world *world, struct hm_buf *out)
         snprintf(key, sizeof key, "k%02u", k);
         if (HM_FIND(world->writes, world->write_count, one,
                     one->key == k && one->is_blind && !one->lost)) {
-            read_row(world, &world->nodes[0], key, out);
+            read_rows(world, &world->nodes[0], key, out);
             continue;
         }
         for (size_t i = 0; i < world->write_count; i++) {
@@ -744,7 +734,7 @@ static void check_end(struct store_world *world)
     trace(world, "truth:\n%.*s", (int)truth.size, (const char *)truth.data);
     for (size_t i = 0; i < REPLICAS && !world->failed; i++) {
         struct hm_buf rows = {0};
-        read_rows(world, &world->nodes[i], &rows);
+        read_rows(world, &world->nodes[i], NULL, &rows);
         if (!hm_bytes_equal(hm_buf_view(&rows), hm_buf_view(&truth))) {
             trace(world, "%zu:\n%.*s", i, (int)rows.size, (const char *)rows.data);
             fail(world, "replica %zu has other rows than follow from the writes", i);
