@@ -22,7 +22,6 @@
 
 #define DCS_MAX       HM_DC_SITES_MAX
 #define NODES_MAX     3u
-#define REQUESTS_MAX  32768u
 #define LINK_MS       50u  /* one-way latency between two DCs */
 #define FAR_MS        250u /* the same for a satellite or congested link */
 #define NEAR_MS       1u   /* the same between the two nearby DCs */
@@ -69,7 +68,7 @@ static struct {
     struct sim_world world;
     struct dc dcs[DCS_MAX];
     size_t count;
-    struct ask asks[REQUESTS_MAX];
+    struct ask *asks; /* all requests of the run, because a reply can be arbitrarily late */
     size_t ask_count;
     size_t decisions;
     hm_ms link_ms;
@@ -300,15 +299,14 @@ static void hear_question(void *context, uint64_t number, struct hm_bytes bytes)
  * duplicated. */
 static void ask_cluster(struct node *from, const struct hm_io_action *action)
 {
-    size_t number = fed.ask_count++ % REQUESTS_MAX;
+    size_t number = fed.ask_count;
     bool is_calm = fed.world.now >= fed.until;
-    struct ask *ask = &fed.asks[number];
-    *ask = (struct ask){from, node_at(&action->addr), from->starts, action->number};
-    hm_ms delay = 5 * link_ms(from, ask->to);
+    struct node *to = node_at(&action->addr);
+    HM_APPEND(fed.asks, fed.ask_count) = (struct ask){from, to, from->starts, action->number};
+    hm_ms delay = 5 * link_ms(from, to);
     for (int copies = is_calm || !sim_chance(&fed.world, 30) ? 1 : 2 * sim_chance(&fed.world, 500);
          copies; copies--) {
-        sim_after_with(&fed.world, delay, hear_question, ask->to, number,
-                       hm_bytes_copy(action->bytes));
+        sim_after_with(&fed.world, delay, hear_question, to, number, hm_bytes_copy(action->bytes));
         delay += sim_between(&fed.world, 100, 25000);
     }
 }
@@ -674,6 +672,7 @@ static bool finish(struct sim_totals *totals, char why[256])
         hm_arena_fini(&fed.dcs[i].arena);
         sim_image_fini(&fed.dcs[i].backup);
     }
+    hm_free(fed.asks);
     sim_world_fini(&fed.world);
     return !failed;
 }
