@@ -252,26 +252,41 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     }
 }
 
-void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_resync)
+/* Applies a record unless it has been applied already. */
+static void follow_if_changed(struct hm_module_ctx *ctx, const struct hm_module_record *record,
+                              bool is_resync)
 {
     struct hm_store *store = hm_module_state(ctx);
+    struct hm_name name;
+    if (!hm_name_set(&name, (const char *)record->key.data, record->key.size) ||
+        !hm_name_is_label(&name)) {
+        return; /* a forged record; the name would be used in paths and commands */
+    }
+    struct hm_store_dataset *dataset = find_dataset(store, &name);
+    if (!dataset) {
+        dataset = hm_alloc(1, sizeof *dataset);
+        dataset->name = name;
+        dataset->next = store->datasets;
+        store->datasets = dataset;
+    }
+    if (dataset->index != record->index) {
+        follow_record(ctx, dataset, record, is_resync);
+    }
+}
+
+void hm_store_follow_record(struct hm_module_ctx *ctx, struct hm_bytes key)
+{
+    const struct hm_module_record *record = hm_role_record(ctx, HM_STORE_SCOPE, key);
+    if (record) {
+        follow_if_changed(ctx, record, false);
+    }
+}
+
+void hm_store_follow_all_records(struct hm_module_ctx *ctx)
+{
     const struct hm_module_record *record;
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_STORE_SCOPE, &place));) {
-        struct hm_name name;
-        if (!hm_name_set(&name, (const char *)record->key.data, record->key.size) ||
-            !hm_name_is_label(&name)) {
-            continue; /* a forged record; the name would be used in paths and commands */
-        }
-        struct hm_store_dataset *dataset = find_dataset(store, &name);
-        if (!dataset) {
-            dataset = hm_alloc(1, sizeof *dataset);
-            dataset->name = name;
-            dataset->next = store->datasets;
-            store->datasets = dataset;
-        }
-        if (dataset->index != record->index) {
-            follow_record(ctx, dataset, record, is_resync);
-        }
+        follow_if_changed(ctx, record, true);
     }
 }
 

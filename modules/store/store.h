@@ -209,8 +209,10 @@ struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const st
                                           struct hm_store_job *job);
 /* Closes the files of this node's replica, if it has one. */
 void hm_store_close(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
-/* Applies changed dataset records. Set `is_resync` if an initial sync has replaced all records. */
-void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_resync);
+/* Applies the record of the dataset named `key`, if the record exists and has changed. */
+void hm_store_follow_record(struct hm_module_ctx *ctx, struct hm_bytes key);
+/* Applies the changed dataset records after an initial sync has replaced all records. */
+void hm_store_follow_all_records(struct hm_module_ctx *ctx);
 void hm_store_on_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Executes a store_manage request, or forwards it to a replica that can decide on it. */
 void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);

@@ -209,30 +209,24 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     bool is_present = hm_module_join_index(ctx) || hm_module_has_state(ctx);
-    if (is_present && (note->kind == HM_CHANGE_ALL || (note->kind == HM_CHANGE_RECORD &&
-                                                       hm_name_is(&note->scope, HM_STORE_SCOPE)))) {
-        hm_store_follow_records(ctx, note->kind == HM_CHANGE_ALL);
+    if (!is_present) {
+        return;
     }
-}
-
-/* Returns true if the record of any dataset has not been applied. */
-static bool has_unapplied_record(const struct hm_store *store)
-{
-    const struct hm_store_dataset *dataset = store->datasets;
-    while (dataset && dataset->index != 0) {
-        dataset = dataset->next;
+    if (note->kind == HM_CHANGE_ALL) {
+        hm_store_follow_all_records(ctx);
+    } else if (note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_STORE_SCOPE)) {
+        hm_store_follow_record(ctx, note->key);
     }
-    return dataset != NULL;
 }
 
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_store *store = hm_module_state(ctx);
     hm_store_manage_again(ctx);
-    if (has_unapplied_record(store)) {
-        hm_store_follow_records(ctx, false);
-    }
     for (struct hm_store_dataset *dataset = store->datasets; dataset; dataset = dataset->next) {
+        if (dataset->index == 0) { /* the replica's file must be opened again */
+            hm_store_follow_record(ctx, hm_name_bytes(&dataset->name));
+        }
         hm_store_exchange(ctx, dataset);
         hm_store_resume_waiting(ctx, dataset);
         hm_store_finish_writes(ctx, dataset);
