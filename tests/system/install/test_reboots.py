@@ -39,6 +39,13 @@ def await_members(observer, count, voters=3):
     until("all nginx nodes are members", lambda: observer.run("hivemind members --all").stdout.count("-nginx ") == count)
 
 
+def is_suspected(observer, name):
+    """Queries both nodes of the machine `observer`, because the random node ids decide which nodes probe a member."""
+    lists = (observer.run(f"hivemind members --socket /run/hivemind/{node}.sock").stdout
+             for node in (observer.name, f"{observer.name}-nginx"))
+    return any(line.startswith(f"{name} ") and " suspect " in line for members in lists for line in members.splitlines())
+
+
 def test_shutdown_is_not_a_failure():
     with contextlib.ExitStack() as stack:
         leader, observer, _, plain = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 5)]
@@ -87,7 +94,7 @@ def test_reboot_of_the_only_control_node():
         other.run(f"hivemind join --role host,nginx {new_token(control)}")
         await_members(other, 2, voters=1)
         control.stop("systemctl reboot")
-        until("m2 suspects both nodes of m1", lambda: other.run("hivemind members").stdout.count(" suspect ") == 2, REMOVAL_SECONDS)
+        until("a node of m2 suspects the nginx of m1", lambda: is_suspected(other, "m1-nginx"), REMOVAL_SECONDS)
         control.start()
         await_members(other, 2, voters=1)
         until("m2 reaches all nodes", lambda: other.run("hivemind members").stdout.count("alive ") == 4)
