@@ -15,6 +15,8 @@ UI_PORT = 8081
 # The web UI listens on loopback, and the browser runs outside the machine.
 UI_PROXY = f"server {{ listen {UI_PORT}; location / {{ proxy_pass http://127.0.0.1:8610; proxy_buffering off; }} }}\n"
 REMOVAL_SECONDS = 60
+# Delays a unit for longer than the cluster needs to remove an unreachable member.
+SLOW_START = "[Service]\nExecStartPre=/bin/sleep 8\n"
 
 
 def list_removals(observer):
@@ -86,19 +88,22 @@ def test_shutdown_is_not_a_failure():
 
 
 def test_reboot_of_the_only_control_node():
-    """The control node forgets that its nginx has announced a stop, while another machine still reports that nginx as gone."""
+    """The control node forgets that its nginx has announced a stop, while another machine still reports that nginx as gone.
+    The control node must therefore start after nginx, even if nginx starts slowly."""
     with machine.Machine("m1", "10.9.0.1") as control, machine.Machine("m2", "10.9.0.2") as other:
         for host in control, other:
             install(host, "nginx")
         control.run("hivemind init")
         other.run(f"hivemind join --role host,nginx {new_token(control)}")
         await_members(other, 2, voters=1)
+        control.run("mkdir -p /etc/systemd/system/nginx.service.d")
+        control.write("/etc/systemd/system/nginx.service.d/slow.conf", SLOW_START)
         control.stop("systemctl reboot")
         until("a node of m2 suspects the nginx of m1", lambda: is_suspected(other, "m1-nginx"), REMOVAL_SECONDS)
         control.start()
         await_members(other, 2, voters=1)
         until("m2 reaches all nodes", lambda: other.run("hivemind members").stdout.count("alive ") == 4)
-        assert "member_failed" not in [kind for _, kind in list_removals(control)], list_removals(control)
+        assert not list_removals(control), list_removals(control)
 
 
 if __name__ == "__main__":
