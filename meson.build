@@ -1,4 +1,4 @@
-project('hivemind', 'c', version: '1.0.0', license: 'Apache-2.0',
+project('hivemind', 'c', version: '1.1.0', license: 'Apache-2.0',
   default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized'])
 
 add_project_arguments('-Wshadow', '-Wconversion', '-Wformat-security',

@@ -9,8 +9,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define HM_ABI        12u /* release 1.0 */
-#define HM_ABI_OLDEST 12u
+#define HM_ABI        13u /* release 1.1 */
+#define HM_ABI_OLDEST 12u /* release 1.0 */
 
 /* Returns true if this release can load a module that was built for `abi`. */
 static inline bool hm_abi_is_supported(uint32_t abi)
