@@ -29,6 +29,8 @@ struct hm_state_cache {
      * instead. */
     bool is_wanted;
     bool is_dropped; /* the roles have stopped serving, and the file's removal was requested */
+    /* Static text: why the file was ignored at startup. NULL once the node has a state. */
+    const char *ignored_reason;
     struct hm_feed_position last; /* position of the last copy in feed `state` */
     uint64_t members;             /* position of the last copy in feed `members` */
     hm_ms write_at;               /* earliest time to write the next change */
@@ -146,6 +148,7 @@ void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files,
             continue;
         }
         const char *why = load_copy(node, files[i].content);
+        node->state_cache->ignored_reason = why;
         if (why) {
             hm_io_queue_log(node, HM_LOG_WARN, "cached state ignored",
                             "reason=\"%s\" next=\"waiting for the cluster\"", why);
@@ -175,17 +178,26 @@ void hm_state_cache_report(struct hm_node *node)
 bool hm_state_cache_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size)
 {
     uint64_t as_of_ms = node->state_as_of_ms;
+    const char *ignored_reason = node->state_cache->ignored_reason;
     if (as_of_ms) {
         snprintf(text, size,
                  "stale, as of %s: serving cached state from disk until this node reaches its "
                  "cluster%s%.*s",
                  HM_TIME_TEXT(as_of_ms), why.size ? ": " : "", HM_TEXT(why));
+    } else if (ignored_reason && node->phase == HM_PHASE_JOINING) {
+        snprintf(text, size,
+                 "%s: joining; nothing is served until this node reaches its cluster, because the "
+                 "cached state was ignored (%s)%s%.*s",
+                 node->config.name.text, ignored_reason, why.size ? "; not admitted yet: " : "",
+                 HM_TEXT(why));
+        return true;
     }
     return as_of_ms != 0;
 }
 
 void hm_state_cache_end(struct hm_node *node)
 {
+    node->state_cache->ignored_reason = NULL;
     if (node->state_cache->is_dropped) {
         node->state_cache->is_dropped = false;
         node->state_cache->renew_at = node->now;

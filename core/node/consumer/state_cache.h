@@ -14,7 +14,7 @@ void hm_state_cache_load(struct hm_node *node, const struct hm_disk_file *files,
 /* Notifies the roles that use the cache. Call this after all modules have started. */
 void hm_state_cache_report(struct hm_node *node);
 /* Writes a status text about the cached state, including `why` the cluster is unreachable.
- * Returns false if no cached state is being served. */
+ * Returns false unless cached state is being served, or a joining node has ignored its cache. */
 bool hm_state_cache_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size);
 /* Stops serving the cached state, because the node has the cluster's current state. Call this
  * before the catalog is reloaded. */

@@ -98,6 +98,7 @@ def test_a_copy_that_does_not_count():
             if reason:
                 until(reason, lambda: site.dns.logged(reason))
                 until("nothing is answered", lambda: site.code("web") == SERVFAIL)
+                until("status shows the reason", lambda: reason in site.dns.ask("status").stdout)
             else:
                 until("it answers", lambda: site.ttl("web") == 30)
             site.dns.kill()
