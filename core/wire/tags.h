@@ -25,6 +25,8 @@ struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count);
 
 /* The tag of an instance that listens on a UDP port. Its SRV record is below _udp, not _tcp. */
 #define HM_UDP_TAG "udp"
+/* Together with HM_UDP_TAG: the instance uses both protocols, and has both SRV records. */
+#define HM_TCP_TAG "tcp"
 
 /* The tag redirect=NAME redirects the virtual host NAME to the instance's first virtual host. */
 #define HM_REDIRECT_TAG "redirect="

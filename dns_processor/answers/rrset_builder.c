@@ -509,12 +509,21 @@ static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_fo
     return seen && (is_alone || (static_first && (shared || is_cname)));
 }
 
-/* Keeps only the instances that use UDP, or only the others. Returns false if none is left. */
+static bool has_protocol_tag(const struct hm_dns_instance *instance, const char *protocol)
+{
+    return HM_FIND(instance->tags, instance->tag_count, tag, hm_name_is(tag, protocol)) != NULL;
+}
+
+static bool uses_tcp(const struct hm_dns_instance *instance)
+{
+    return has_protocol_tag(instance, HM_TCP_TAG) || !has_protocol_tag(instance, HM_UDP_TAG);
+}
+
+/* Keeps only the instances that use UDP, or those that use TCP. Returns false if none is left. */
 static bool keep_protocol(struct hm_dns_targets *targets, bool is_udp)
 {
     HM_FILTER(targets->instances, targets->instance_count, instance,
-              is_udp == (HM_FIND(instance->tags, instance->tag_count, tag,
-                                 hm_name_is(tag, HM_UDP_TAG)) != NULL));
+              is_udp ? has_protocol_tag(instance, HM_UDP_TAG) : uses_tcp(instance));
     return targets->instance_count > 0;
 }
 

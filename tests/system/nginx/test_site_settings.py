@@ -286,6 +286,8 @@ def test_yaml_keys_and_udp():
         assert (ports("udp"), ports("tcp")) == (["5060"], ["5061"])
         announce(sites.hosts[1], "sip", 5061, "--udp")
         assert (sorted(ports("udp")), ports("tcp")) == (["5060", "5061"], [])
+        announce(sites.hosts[1], "sip", 5061, "--udp", "--tag", "tcp")
+        assert (sorted(ports("udp")), ports("tcp")) == (["5060", "5061"], ["5061"])
 
 
 def test_http2_syntax():
