@@ -250,7 +250,7 @@ static enum hm_dns_rcode write_referral(struct hm_dns_answerer *answerer,
     return HM_DNS_NOERROR;
 }
 
-/* ---- CNAME, DNAME and wildcards ---- */
+/* ---- CNAME, DNAME, wildcards and backends ---- */
 
 /* Continues the lookup at the lower-case name `wire`. `place` is the offset of that name in the
  * response, for use in compression pointers. */
@@ -329,67 +329,174 @@ static bool follow_cname(struct chain *chain, struct hm_dns_query *at,
     return true;
 }
 
-/* Answers for a name without records of the type: follows wildcards (RFC 4592), CNAME records (RFC
- * 1034, section 4.3.2, step 3a) and DNAME records within our zones. The answer ends at a target
- * outside our zones; the resolver continues there. */
-static enum hm_dns_rcode look_further(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
-                                      const struct hm_dns_query *query,
-                                      const struct hm_dns_map *map, bool tcp)
+/* The result of looking up one name of a CNAME chain. */
+struct step {
+    enum hm_dns_rcode rcode;
+    size_t alias_target_at; /* offset of the next name in the response; 0: the chain ends */
+};
+
+/* Appends the zones' records for one name, which may come from a wildcard (RFC 4592), a CNAME
+ * record or a DNAME record. The answer ends at a name outside our zones; the resolver continues
+ * there. */
+static struct step search_zones(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
+                                const struct hm_dns_query *at, const struct hm_dns_map *map,
+                                bool tcp, struct chain *chain)
 {
-    struct hm_dns_query at = *query;
-    struct chain chain = {.question = &query->name};
-    for (;;) {
-        const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(&at.name));
-        const struct hm_dns_node *above = node ? node : hm_dns_map_encloser(map, &at);
-        unsigned number; /* unused: counters use the question's zone */
-        const struct hm_dns_soa *soa =
-            above ? hm_dns_zone_plain_soa(above->zone, at.dnssec_ok, &number) : NULL;
-        if (!soa) {
-            if (above && hm_dns_zone_is_delegated(above->zone) &&
-                !answer_ds(answerer, reply, &at, map, tcp)) {
-                (void)write_referral(answerer, reply, &at, map, above->zone, tcp);
-            }
-            return HM_DNS_NOERROR;
+    const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(&at->name));
+    const struct hm_dns_node *above = node ? node : hm_dns_map_encloser(map, at);
+    unsigned number; /* unused: counters use the question's zone */
+    const struct hm_dns_soa *soa =
+        above ? hm_dns_zone_plain_soa(above->zone, at->dnssec_ok, &number) : NULL;
+    if (!soa) {
+        if (above && hm_dns_zone_is_delegated(above->zone) &&
+            !answer_ds(answerer, reply, at, map, tcp)) {
+            (void)write_referral(answerer, reply, at, map, above->zone, tcp);
         }
-        const struct hm_dns_rrset *dname = node ? NULL : hm_dns_node_find_set(above, HM_DNS_DNAME);
-        if (dname) {
-            bool is_new = !HM_FIND(chain.dnames, chain.count, one, *one == dname);
-            enum hm_dns_rcode rcode = append_dname(reply, &at, above, dname, is_new);
-            chain.dnames[chain.count] = dname;
-            size_t size =
-                (size_t)at.name.size - above->name_size + hm_dns_rrset_record(dname, 0).size - 12;
-            if (rcode != HM_DNS_NOERROR || reply->truncated || at.type == HM_DNS_CNAME) {
-                return rcode;
-            }
-            if (!follow_cname(&chain, &at, reply, reply->size - size)) {
-                return HM_DNS_NOERROR;
-            }
+        return (struct step){HM_DNS_NOERROR, 0};
+    }
+    const struct hm_dns_rrset *dname = node ? NULL : hm_dns_node_find_set(above, HM_DNS_DNAME);
+    if (dname) {
+        bool is_new = !HM_FIND(chain->dnames, chain->count, one, *one == dname);
+        enum hm_dns_rcode rcode = append_dname(reply, at, above, dname, is_new);
+        chain->dnames[chain->count] = dname;
+        size_t size =
+            (size_t)at->name.size - above->name_size + hm_dns_rrset_record(dname, 0).size - 12;
+        bool is_last = rcode != HM_DNS_NOERROR || reply->truncated || at->type == HM_DNS_CNAME;
+        return (struct step){rcode, is_last ? 0 : reply->size - size};
+    }
+    if (!node) {
+        node = hm_dns_map_wildcard(map, above);
+    }
+    bool apex = node && node->name_size == hm_dns_zone_name(above->zone)->size;
+    if (apex && at->type == HM_DNS_SOA) {
+        append_soa(reply, at, soa, false);
+        return (struct step){HM_DNS_NOERROR, 0};
+    }
+    const struct hm_dns_rrset *set = hm_dns_node_find_set(node, at->type);
+    const struct hm_dns_rrset *cname = set ? NULL : hm_dns_node_find_set(node, HM_DNS_CNAME);
+    if (!set && !cname) {
+        append_soa(reply, at, soa, true);
+        return (struct step){node ? HM_DNS_NOERROR : HM_DNS_NXDOMAIN, 0};
+    }
+    (void)append_set(reply, at, map, set ? set : cname, answerer->rotation, tcp);
+    answerer->rotation += TURN;
+    if (set || reply->truncated) {
+        return (struct step){HM_DNS_NOERROR, 0};
+    }
+    return (struct step){HM_DNS_NOERROR, reply->size - (hm_dns_rrset_record(cname, 0).size - 12)};
+}
+
+/* The backends that a query is passed to. A NULL pointer to this struct means none. */
+struct backends {
+    const struct hm_dns_filters *filters;
+    const struct hm_dns_exchange *exchange;
+};
+
+static bool is_pass(enum hm_dns_lookup_result result)
+{
+    return result == HM_DNS_LOOKUP_PASS || result == HM_DNS_LOOKUP_PASS_TYPE;
+}
+
+/* Calls the backends in order, until one answers. Sets `number` to the counter index of the zone
+ * that contains the name. Sets `step` unless all backends pass. */
+static enum hm_dns_lookup_result call_backends(const struct hm_dns_map *map,
+                                               const struct backends *backends,
+                                               struct hm_dns_reply *reply,
+                                               const struct hm_dns_query *at, unsigned *number,
+                                               struct step *step)
+{
+    const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(&at->name));
+    const struct hm_dns_node *above = node ? node : hm_dns_map_encloser(map, at);
+    /* The records of a backend have no signatures. A signed zone excludes them even for clients
+     * without the DO bit, so that all clients get the same data. */
+    const struct hm_dns_soa *soa = above ? hm_dns_zone_plain_soa(above->zone, true, number) : NULL;
+    enum hm_dns_lookup_result pass = HM_DNS_LOOKUP_PASS;
+    if (above && !soa) {
+        return pass;
+    }
+    HM_EACH(backends->filters->items, backends->filters->count, placed) {
+        struct hm_dns_backend_response response;
+        if (!placed->filter->lookup) {
             continue;
         }
-        if (!node) {
-            node = hm_dns_map_wildcard(map, above);
+        hm_dns_backend_response_begin(&response, reply, at, backends->exchange, soa != NULL);
+        enum hm_dns_lookup_result result = hm_dns_backend_response_end(
+            &response, at, placed->filter->lookup(placed->state, &response.lookup));
+        if (is_pass(result)) {
+            pass = result == HM_DNS_LOOKUP_PASS ? pass : result;
+            continue;
         }
-        bool apex = node && node->name_size == hm_dns_zone_name(above->zone)->size;
-        if (apex && at.type == HM_DNS_SOA) {
-            append_soa(reply, &at, soa, false);
-            return HM_DNS_NOERROR;
+        if (response.fault) {
+            hm_dns_filters_record_fault(placed, response.fault);
         }
-        const struct hm_dns_rrset *set = hm_dns_node_find_set(node, at.type);
-        const struct hm_dns_rrset *cname = set ? NULL : hm_dns_node_find_set(node, HM_DNS_CNAME);
-        if (!set && !cname) {
-            append_soa(reply, &at, soa, true);
-            return node ? HM_DNS_NOERROR : HM_DNS_NXDOMAIN;
+        bool is_empty = reply->size == response.before.size && !response.is_full;
+        if (result == HM_DNS_LOOKUP_ANSWER || result == HM_DNS_LOOKUP_NXDOMAIN) {
+            if (soa && is_empty) {
+                append_soa(reply, at, soa, true);
+            }
+            reply->authoritative = true;
         }
-        (void)append_set(reply, &at, map, set ? set : cname, answerer->rotation, tcp);
-        answerer->rotation += TURN;
-        if (set || reply->truncated) {
-            return HM_DNS_NOERROR;
+        bool follows_alias = result == HM_DNS_LOOKUP_ANSWER && !response.is_full &&
+                             at->type != HM_DNS_CNAME && at->type != HM_DNS_ANY;
+        step->rcode = result == HM_DNS_LOOKUP_NXDOMAIN  ? HM_DNS_NXDOMAIN
+                      : result == HM_DNS_LOOKUP_FAILURE ? HM_DNS_SERVFAIL
+                                                        : HM_DNS_NOERROR;
+        step->alias_target_at = follows_alias ? response.alias_target_at : 0;
+        return result;
+    }
+    return pass;
+}
+
+/* Corrects the zones' response code for a name that a backend has. `answers_before` is the number
+ * of answer records before the zones were searched: after a CNAME from a zone, the code refers to
+ * another name. */
+static enum hm_dns_rcode report_existing_name(struct hm_dns_reply *reply, uint16_t answers_before,
+                                              enum hm_dns_rcode rcode)
+{
+    if ((rcode == HM_DNS_NXDOMAIN || rcode == HM_DNS_REFUSED) &&
+        reply->answer_count == answers_before) {
+        reply->authoritative = true;
+        return HM_DNS_NOERROR;
+    }
+    return rcode;
+}
+
+/* Follows a CNAME chain from its first `step` (RFC 1034, section 4.3.2, step 3a). Each target is
+ * looked up in the backends and then in the zones, regardless of the source of the alias. The
+ * response code refers to the last name (RFC 6604). */
+static enum hm_dns_rcode follow_aliases(struct hm_dns_answerer *answerer,
+                                        const struct backends *backends, struct hm_dns_reply *reply,
+                                        const struct hm_dns_query *query,
+                                        const struct hm_dns_map *map, bool tcp, struct chain *chain,
+                                        struct step step)
+{
+    struct hm_dns_query at = *query;
+    while (step.alias_target_at && follow_cname(chain, &at, reply, step.alias_target_at)) {
+        unsigned number; /* unused: counters use the question's zone */
+        uint16_t answers_before = reply->answer_count;
+        enum hm_dns_lookup_result result =
+            backends ? call_backends(map, backends, reply, &at, &number, &step)
+                     : HM_DNS_LOOKUP_PASS;
+        if (is_pass(result)) {
+            step = search_zones(answerer, reply, &at, map, tcp, chain);
         }
-        if (!follow_cname(&chain, &at, reply,
-                          reply->size - (hm_dns_rrset_record(cname, 0).size - 12))) {
-            return HM_DNS_NOERROR;
+        if (result == HM_DNS_LOOKUP_PASS_TYPE) {
+            step.rcode = report_existing_name(reply, answers_before, step.rcode);
         }
     }
+    return step.rcode;
+}
+
+/* Answers for a name in a zone that has no records of the type, but may match a wildcard or be an
+ * alias. */
+static __attribute__((noinline)) enum hm_dns_rcode
+look_further(struct hm_dns_answerer *answerer, const struct backends *backends,
+             struct hm_dns_reply *reply, const struct hm_dns_query *query,
+             const struct hm_dns_map *map, bool tcp)
+{
+    struct chain chain = {.question = &query->name};
+    struct step first = search_zones(answerer, reply, query, map, tcp, &chain);
+    return follow_aliases(answerer, backends, reply, query, map, tcp, &chain, first);
 }
 
 /* ---- answers ---- */
@@ -452,8 +559,9 @@ static enum hm_dns_rcode answer_beside(struct hm_dns_answerer *answerer, struct 
 #define INTO_BOTH static inline __attribute__((always_inline))
 
 /* Looks up a query and writes the answer. Sets `number` to the zone's counter index if the name
- * is in a local zone. */
-INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
+ * is in a local zone. The `backends` are called only for the targets of aliases. */
+INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
+                                    const struct backends *backends, struct hm_dns_reply *reply,
                                     const struct hm_dns_query *query, bool tcp, unsigned *number)
 {
     const struct hm_dns_map *map = hm_dns_map_of(answerer);
@@ -487,7 +595,7 @@ INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer, struct hm_
         return answer_beside(answerer, reply, query, map, zone, tcp);
     }
     if (__atomic_load_n(&above->leads_on, __ATOMIC_ACQUIRE)) {
-        return look_further(answerer, reply, query, map, tcp);
+        return look_further(answerer, backends, reply, query, map, tcp);
     }
     append_soa(reply, query, soa, true);
     return node ? HM_DNS_NOERROR : HM_DNS_NXDOMAIN;
@@ -498,9 +606,9 @@ INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer, struct hm_
 
 /* Retries a truncated answer with full name compression, to spare the client a retry over TCP. */
 static __attribute__((noinline, cold)) enum hm_dns_rcode
-answer_shorter(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
-               const struct hm_dns_query *requested, const struct hm_dns_query *query,
-               struct hm_bytes packet, enum hm_dns_rcode rcode)
+answer_shorter(struct hm_dns_answerer *answerer, const struct backends *backends,
+               struct hm_dns_reply *reply, const struct hm_dns_query *requested,
+               const struct hm_dns_query *query, struct hm_bytes packet, enum hm_dns_rcode rcode)
 {
     uint8_t messages[2][WHOLE_BYTES];
     struct hm_dns_reply whole, shorter;
@@ -508,7 +616,7 @@ answer_shorter(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
     hm_dns_reply_begin(&whole, messages[0], WHOLE_BYTES, packet, requested);
     hm_dns_reply_begin(&shorter, messages[1], WHOLE_BYTES, packet, requested);
     shorter.limit = reply->limit;
-    enum hm_dns_rcode found = look_up(answerer, &whole, query, false, &number);
+    enum hm_dns_rcode found = look_up(answerer, backends, &whole, query, false, &number);
     if (whole.truncated || !hm_dns_reply_compress(&shorter, &whole, requested)) {
         return rcode;
     }
@@ -536,7 +644,7 @@ struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm
     enum hm_dns_rcode rcode = query.rcode;
     unsigned zone = HM_DNS_ZONE_NONE;
     if (rcode == HM_DNS_NOERROR) {
-        rcode = look_up(answerer, &reply, &query, tcp, &zone);
+        rcode = look_up(answerer, NULL, &reply, &query, tcp, &zone);
     } else if (rcode == HM_DNS_NOTAUTH) {
         return hm_dns_answer_signed(answerer, NULL, NULL, packet, tcp, out);
     } else if (answerer->updater && hm_dns_is_update(packet)) {
@@ -546,7 +654,7 @@ struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm
         return (struct hm_dns_answered){.outcome = HM_DNS_OF_PEER};
     }
     if (reply.truncated) {
-        rcode = tcp ? rcode : answer_shorter(answerer, &reply, &query, &query, packet, rcode);
+        rcode = tcp ? rcode : answer_shorter(answerer, NULL, &reply, &query, &query, packet, rcode);
         if (reply.truncated) {
             hm_dns_count(&counters->truncated);
         }
@@ -609,11 +717,10 @@ static void append_given(struct hm_dns_reply *reply, const struct hm_dns_query *
 }
 
 /* Answers from the zones, under the replacement name of a filter if that name exists. */
-INTO_BOTH enum hm_dns_rcode look_up_filtered(struct hm_dns_answerer *answerer,
-                                             struct hm_dns_reply *reply,
-                                             const struct hm_dns_query *query,
-                                             const struct hm_dns_exchange *exchange,
-                                             unsigned *number)
+INTO_BOTH enum hm_dns_rcode
+look_up_filtered(struct hm_dns_answerer *answerer, const struct backends *backends,
+                 struct hm_dns_reply *reply, const struct hm_dns_query *query,
+                 const struct hm_dns_exchange *exchange, unsigned *number)
 {
     struct hm_dns_query other;
     bool is_other = exchange->rewritten_name[0] != 0;
@@ -623,112 +730,29 @@ INTO_BOTH enum hm_dns_rcode look_up_filtered(struct hm_dns_answerer *answerer,
         is_other = hm_dns_map_at(hm_dns_map_of(answerer), hm_dns_name_bytes(&other.name));
     }
     const struct hm_dns_query *at = is_other ? &other : query;
-    enum hm_dns_rcode rcode = look_up(answerer, reply, at, exchange->tcp, number);
+    enum hm_dns_rcode rcode = look_up(answerer, backends, reply, at, exchange->tcp, number);
     return reply->truncated && !exchange->tcp
-               ? answer_shorter(answerer, reply, query, at, exchange->query, rcode)
+               ? answer_shorter(answerer, backends, reply, query, at, exchange->query, rcode)
                : rcode;
 }
 
-/* ---- backends ---- */
-
-/* The result of calling the backends for one name. */
-struct backend_step {
-    enum hm_dns_lookup_result result;
-    size_t alias_target_at; /* offset of the target if the answer is a single CNAME; otherwise 0 */
-};
-
-/* Calls the backends in order, until one answers. Sets `number` to the counter index of the zone
- * that contains the name. */
-static struct backend_step call_backends(const struct hm_dns_map *map,
-                                         const struct hm_dns_filters *filters,
-                                         struct hm_dns_reply *reply, const struct hm_dns_query *at,
-                                         const struct hm_dns_exchange *exchange, unsigned *number)
-{
-    const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(&at->name));
-    const struct hm_dns_node *above = node ? node : hm_dns_map_encloser(map, at);
-    /* The records of a backend have no signatures. A signed zone excludes them even for clients
-     * without the DO bit, so that all clients get the same data. */
-    const struct hm_dns_soa *soa = above ? hm_dns_zone_plain_soa(above->zone, true, number) : NULL;
-    struct backend_step step = {HM_DNS_LOOKUP_PASS, 0};
-    if (above && !soa) {
-        return step;
-    }
-    HM_EACH(filters->items, filters->count, placed) {
-        struct hm_dns_backend_response response;
-        if (!placed->filter->lookup) {
-            continue;
-        }
-        hm_dns_backend_response_begin(&response, reply, at, exchange, soa != NULL);
-        enum hm_dns_lookup_result result = hm_dns_backend_response_end(
-            &response, at, placed->filter->lookup(placed->state, &response.lookup));
-        if (result == HM_DNS_LOOKUP_PASS || result == HM_DNS_LOOKUP_PASS_TYPE) {
-            step.result = result == HM_DNS_LOOKUP_PASS ? step.result : result;
-            continue;
-        }
-        if (response.fault) {
-            hm_dns_filters_record_fault(placed, response.fault);
-        }
-        bool is_empty = reply->size == response.before.size && !response.is_full;
-        if (soa && is_empty &&
-            (result == HM_DNS_LOOKUP_ANSWER || result == HM_DNS_LOOKUP_NXDOMAIN)) {
-            append_soa(reply, at, soa, true);
-        }
-        return (struct backend_step){result, response.is_full ? 0 : response.alias_target_at};
-    }
-    return step;
-}
-
-/* Corrects the zones' response code for a name that a backend has. `answers_before` is the number
- * of answer records before the zones were searched: after a CNAME from a zone, the code refers to
- * another name. */
-static enum hm_dns_rcode report_existing_name(struct hm_dns_reply *reply, uint16_t answers_before,
-                                              enum hm_dns_rcode rcode)
-{
-    if ((rcode == HM_DNS_NXDOMAIN || rcode == HM_DNS_REFUSED) &&
-        reply->answer_count == answers_before) {
-        reply->authoritative = true;
-        return HM_DNS_NOERROR;
-    }
-    return rcode;
-}
-
-/* Answers from the backends, and from the zones if all backends pass. Follows the CNAME records of
- * backends (RFC 1034, section 4.3.2); the response code refers to the last name (RFC 6604). */
+/* Answers from the backends, and from the zones if all backends pass. */
 static __attribute__((noinline)) enum hm_dns_rcode
 look_up_with_backends(struct hm_dns_answerer *answerer, const struct hm_dns_filters *filters,
                       struct hm_dns_reply *reply, const struct hm_dns_query *query,
                       const struct hm_dns_exchange *exchange, unsigned *number)
 {
     const struct hm_dns_map *map = hm_dns_map_of(answerer);
-    struct hm_dns_query at = *query;
+    const struct backends backends = {filters, exchange};
+    struct step step = {0};
+    enum hm_dns_lookup_result result = call_backends(map, &backends, reply, query, number, &step);
+    if (is_pass(result)) {
+        enum hm_dns_rcode rcode =
+            look_up_filtered(answerer, &backends, reply, query, exchange, number);
+        return result == HM_DNS_LOOKUP_PASS_TYPE ? report_existing_name(reply, 0, rcode) : rcode;
+    }
     struct chain chain = {.question = &query->name};
-    bool follows_aliases = query->type != HM_DNS_CNAME && query->type != HM_DNS_ANY;
-    struct backend_step step = call_backends(map, filters, reply, &at, exchange, number);
-    while (step.result == HM_DNS_LOOKUP_ANSWER) {
-        unsigned target_number; /* unused: counters use the question's zone */
-        reply->authoritative = true;
-        if (!follows_aliases || !step.alias_target_at ||
-            !follow_cname(&chain, &at, reply, step.alias_target_at)) {
-            return HM_DNS_NOERROR;
-        }
-        step = call_backends(map, filters, reply, &at, exchange, &target_number);
-    }
-    switch (step.result) {
-    case HM_DNS_LOOKUP_NXDOMAIN:
-        reply->authoritative = true;
-        return HM_DNS_NXDOMAIN;
-    case HM_DNS_LOOKUP_REFERRAL:
-        return HM_DNS_NOERROR;
-    case HM_DNS_LOOKUP_FAILURE:
-        return HM_DNS_SERVFAIL;
-    default:
-        break;
-    }
-    uint16_t aliases = reply->answer_count;
-    enum hm_dns_rcode rcode = aliases ? look_further(answerer, reply, &at, map, exchange->tcp)
-                                      : look_up_filtered(answerer, reply, query, exchange, number);
-    return step.result == HM_DNS_LOOKUP_PASS_TYPE ? report_existing_name(reply, aliases, rcode)
-                                                  : rcode;
+    return follow_aliases(answerer, &backends, reply, query, map, exchange->tcp, &chain, step);
 }
 
 struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
@@ -788,7 +812,8 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     if (next == HM_DNS_REPLY) {
         append_given(&reply, &query, &exchange);
     } else if (next == HM_DNS_CONTINUE && exchange.rcode == HM_DNS_NOERROR) {
-        exchange.rcode = (uint16_t)look_up_filtered(answerer, &reply, &query, &exchange, &zone);
+        exchange.rcode =
+            (uint16_t)look_up_filtered(answerer, NULL, &reply, &query, &exchange, &zone);
     } else if (next == HM_DNS_USE_BACKENDS) {
         exchange.rcode =
             (uint16_t)look_up_with_backends(answerer, filters, &reply, &query, &exchange, &zone);

@@ -76,7 +76,7 @@ static bool put_record(struct hm_dns_reply *reply, struct places *places, struct
                     type == HM_DNS_MX || type == HM_DNS_SOA;
     size_t names_end = end - (type == HM_DNS_SOA ? HM_DNS_SOA_NUMBERS_SIZE : 0);
     *at = end;
-    if (!put_name(reply, places, &name) ||
+    if (data + before > end || !put_name(reply, places, &name) ||
         !hm_dns_reply_put(reply, message.data + head, HM_DNS_RR_FIXED + before)) {
         return false;
     }

@@ -56,6 +56,23 @@ def test_answers():
         assert len(ask(server, "many.lan", A, tcp=True)[1]) == 60
 
 
+def test_aliases_in_a_zone_resolve_to_names_in_the_file():
+    records = [f"files 60 CNAME {NAS}.", "chain 60 CNAME files", "*.any 60 CNAME files", "old 60 DNAME lab",
+               "outside 60 CNAME nas.lan.", "both 60 A 10.0.0.9", "shadowed 60 CNAME both", "large 60 CNAME many.lan.",
+               "dangling 60 CNAME none"]
+    with Cluster() as cluster:
+        many = "".join(f"10.1.0.{i} many.lan\n" for i in range(1, 61))
+        _, server, _ = start_server(cluster, f"10.0.0.5 {NAS} nas.lan both.corp.internal\n{many}",
+                                    f"{{name: corp.internal, records: {records}}}")
+        for alias in "files", "chain", "x.any", "nas.old", "outside", "shadowed":
+            name = f"{alias}.corp.internal"
+            until(f"{name} resolves", lambda n=name: ask(server, n, A)[1][-1:] == [address("10.0.0.5")])
+            assert ask(server, name, TXT)[0] == NOERROR, name
+        assert ask(server, "dangling.corp.internal", A)[0] == NXDOMAIN
+        until("the TCP response is complete", lambda: len(ask(server, "large.corp.internal", A, tcp=True)[1]) == 61)
+        assert send(server, query("large.corp.internal", A))[2] & 2, "the UDP response is not truncated"
+
+
 def test_filters_and_signed_zones_take_precedence():
     with Cluster() as cluster:
         _, server, _ = start_server(cluster, "10.0.0.5 nas.corp.internal nas.signed.internal\n",
