@@ -18,24 +18,13 @@ const struct hm_conf_schema hm_dns_filter_loader_schema = {
     keys, HM_COUNT(keys), "A filter or backend that is built with `hivemind/dns.h`."};
 
 struct hm_dns_filter_loader {
+    /* A copy of the exported struct. Hooks that a filter of an older release lacks are NULL. */
+    struct hm_dns_filter filter;
     struct hm_conf *settings;
     /* Struct hm_conf_origin for each line of the settings: its position in the configuration. */
     struct hm_buf places;
     struct hm_conf_origin at;
 };
-
-/* Pads the struct of a filter that was built for an older release. The missing hooks become
- * NULL. */
-static const struct hm_dns_filter *pad_filter_struct(const struct hm_dns_filter *filter)
-{
-    size_t size = filter->abi & 0xffff;
-    if (size >= sizeof *filter) {
-        return filter;
-    }
-    struct hm_dns_filter *copy = hm_alloc(1, sizeof *copy);
-    memcpy(copy, filter, size);
-    return copy;
-}
 
 /* Appends the path of the shared object to `path`. A filter that is specified by name is in the
  * directory from which the dns module was loaded. */
@@ -83,7 +72,7 @@ open_filter(const char *path, const struct hm_conf_origin *origin, struct hm_con
                       "%u: rebuild the filter with .abi = HM_DNS_FILTER_ABI",
                       path, number, HM_ABI);
     } else {
-        return pad_filter_struct(filter);
+        return filter;
     }
     dlclose(handle);
     return NULL;
@@ -134,8 +123,9 @@ const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node 
         hm_dns_filter_loader_free(outside);
         return NULL;
     }
+    memcpy(&outside->filter, filter, hm_min(filter->abi & 0xffff, sizeof *filter));
     *out = outside;
-    return filter;
+    return &outside->filter;
 }
 
 const struct hm_conf_node *hm_dns_filter_loader_settings(const struct hm_dns_filter_loader *outside)

@@ -140,6 +140,21 @@ bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_
     return allowed;
 }
 
+const char *hm_dns_filters_preload(struct hm_dns_filters *filters, struct hm_module_ctx *ctx)
+{
+    const char *loading = NULL;
+    for (size_t i = 0; filters && i < filters->count; i++) {
+        const struct hm_dns_placed_filter *item = &filters->items[i];
+        if (item->outside && item->filter->tick) { /* built-in filters load no data */
+            item->filter->tick(item->state, ctx);
+        }
+        if (item->filter->is_ready && !item->filter->is_ready(item->state)) {
+            loading = item->filter->name ? item->filter->name : "plugin";
+        }
+    }
+    return loading;
+}
+
 void hm_dns_filters_tick(struct hm_dns_filters *filters, struct hm_module_ctx *ctx)
 {
     for (size_t i = 0; filters && i < filters->count; i++) {

@@ -97,5 +97,10 @@ static inline void hm_dns_filters_sent(const struct hm_dns_filters *filters,
 bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_addr *client,
                           struct hm_bytes name);
 
+/* Lets the plugins of a list that receives no queries yet load their data, by calling their `tick`
+ * hooks. Returns the name of a plugin that is not ready, or NULL if all are ready. `filters` may be
+ * NULL. Only for the node's thread. */
+const char *hm_dns_filters_preload(struct hm_dns_filters *filters, struct hm_module_ctx *ctx);
+
 /* Calls the `tick` hooks, and logs invalid responses of backends. Only for the node's thread. */
 void hm_dns_filters_tick(struct hm_dns_filters *filters, struct hm_module_ctx *ctx);

@@ -493,6 +493,41 @@ def test_a_dns_backend():
         assert ask(server, name, TXT) == (NOERROR, [])
 
 
+LATE_BACKEND = """#include <hivemind/dns.h>
+static bool is_loaded(void *state) { return __atomic_load_n((int *)state, __ATOMIC_ACQUIRE) >= TICKS; }
+static void count_tick(void *state, struct hm_module_ctx *ctx) { (void)ctx; __atomic_add_fetch((int *)state, 1, __ATOMIC_RELEASE); }
+static enum hm_dns_lookup_result look_up(void *state, struct hm_dns_lookup *lookup)
+{
+    (void)lookup;
+    return is_loaded(state) ? HM_DNS_LOOKUP_PASS : HM_DNS_LOOKUP_FAILURE;
+}
+const struct hm_dns_filter hm_dns_filter = {
+    .abi = HM_DNS_FILTER_ABI, .name = "late", .state_size = sizeof(int), .tick = count_tick, .lookup = look_up,
+#if TICKS > 1
+    .is_ready = is_loaded,
+#endif
+};
+"""
+
+
+def test_a_reload_waits_until_a_dns_backend_has_loaded():
+    """One backend loads its data in the first tick. The other backend needs three ticks, and has an `is_ready` hook."""
+    with Cluster() as cluster:
+        compiler, servers = install(cluster.dir), Servers(cluster, ["nsid: {}"]).wait()
+        server = servers.servers[0]
+        for ticks in 1, 3:
+            library = cluster.dir / f"late{ticks}.so"
+            subprocess.run([*compiler, f"-DTICKS={ticks}", "-x", "c", "-", "-o", library], check=True, input=LATE_BACKEND, text=True)
+            for client in (f"127.0.{ticks}.{i}" for i in range(1, 5)):
+                def is_reloaded(denied=client):
+                    is_denied = ask(server, WEB, A, source=denied)[0] == REFUSED
+                    assert ask(server, WEB, A)[0] == NOERROR, "the backend was queried before it had loaded"
+                    return is_denied
+
+                servers.rewrite([f"acl: {{deny: [{client}/32]}}", f"plugin: {{file: {library}}}"])
+                until("the new filters are active", is_reloaded)
+
+
 def test_an_invalid_record_of_a_dns_backend_is_logged():
     source = (ROOT / "docs/examples/dns_whoami.c").read_text().replace(".ttl_s = 0", ".ttl_s = 1u << 31")
     with Cluster() as cluster:

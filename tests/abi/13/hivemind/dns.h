@@ -101,8 +101,8 @@ struct hm_dns_backend_record {
 /* A request to a backend. It is valid until the `lookup` hook returns. */
 struct hm_dns_lookup {
     const struct hm_dns_exchange *exchange; /* the client, its query and the thread number */
-    /* In wire form and lower case: the name in the query, or the target of a CNAME record that a
-     * backend has returned for this query. */
+    /* In wire form and lower case: the name in the query, or the target of a CNAME record in
+     * the response. */
     struct hm_bytes name;
     uint16_t type;
     bool is_in_zone; /* the name is in a zone of this server */
@@ -170,7 +170,7 @@ struct hm_dns_filter {
      * filter has dropped the answer, which is then final. */
     enum hm_dns_filter_action (*answer)(void *state, struct hm_dns_exchange *exchange);
     /* Called several times per second in the node's thread, for work such as logging. It must
-     * return quickly. */
+     * return quickly. The first call precedes the first query. */
     void (*tick)(void *state, struct hm_module_ctx *ctx);
     /* Called after all filters have decided, in the thread that answers. `rcode`, `records` and
      * `size` describe the message that is sent. `next` is HM_DNS_TRUNCATE if the answer was
@@ -180,6 +180,10 @@ struct hm_dns_filter {
      * called for zone transfers, or for names in a zone that is signed, secondary, delegated or not
      * yet loaded. */
     enum hm_dns_lookup_result (*lookup)(void *state, struct hm_dns_lookup *lookup);
+    /* Called in the node's thread after `tick`, while a reload waits for this instance. Returns
+     * false while the filter is still loading its data; the previous filters then keep answering,
+     * for at most 30 seconds. NULL: the filter is ready after its first `tick`. Since ABI 13. */
+    bool (*is_ready)(void *state);
     /* Later releases add hooks here. */
 };
 
