@@ -21,6 +21,9 @@ static const struct {
 };
 /* The ID and the name come last, because both may contain spaces. */
 #define ID " id="
+/* The server name is stored at the start of the name field, as in " name=sni=HOST NAME". Release
+ * 1.0 ignores a check with an unknown field, but reads this field as a display name. */
+#define SERVER_NAME "sni="
 
 /* Parses `key` followed by a number, and advances `*text`. Returns false if they are not next. */
 static bool read_number(const char **text, const char *key, uint32_t *out)
@@ -34,6 +37,35 @@ static bool read_number(const char **text, const char *key, uint32_t *out)
     *out = number < UINT32_MAX ? (uint32_t)number : UINT32_MAX;
     *text = end;
     return true;
+}
+
+static bool has_server_name(const char *name_field)
+{
+    return strncmp(name_field, SERVER_NAME, strlen(SERVER_NAME)) == 0;
+}
+
+static void read_name_field(const char *text, struct hm_check_tag *out)
+{
+    if (has_server_name(text)) {
+        text += strlen(SERVER_NAME);
+        size_t size = strcspn(text, " ");
+        snprintf(out->server_name, sizeof out->server_name, "%.*s", (int)size, text);
+        text += size + (text[size] == ' ');
+    }
+    snprintf(out->name, sizeof out->name, "%s", text);
+}
+
+static void write_name_field(const struct hm_check_tag *check, struct hm_buf *out)
+{
+    const char *separator = HM_CHECK_NAME;
+    /* An empty server name escapes a display name that looks like a server name. */
+    if (*check->server_name || has_server_name(check->name)) {
+        hm_buf_printf(out, HM_CHECK_NAME SERVER_NAME "%s", check->server_name);
+        separator = " ";
+    }
+    if (*check->name && out->size + strlen(separator) + strlen(check->name) <= HM_TAG_BYTES_MAX) {
+        hm_buf_printf(out, "%s%s", separator, check->name);
+    }
 }
 
 bool hm_check_tag_read(const char *text, struct hm_check_tag *out)
@@ -60,7 +92,7 @@ bool hm_check_tag_read(const char *text, struct hm_check_tag *out)
     const char *name = strstr(text, HM_CHECK_NAME);
     size = name ? (size_t)(name - text) : strlen(text);
     if (name) {
-        snprintf(out->name, sizeof out->name, "%s", name + strlen(HM_CHECK_NAME));
+        read_name_field(name + strlen(HM_CHECK_NAME), out);
     }
     if (strncmp(text, ID, strlen(ID)) == 0 && size - strlen(ID) < sizeof out->id) {
         memcpy(out->id, text + strlen(ID), size - strlen(ID));
@@ -85,8 +117,5 @@ void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out)
     if (*check->id) {
         hm_buf_printf(out, ID "%s", check->id);
     }
-    if (*check->name &&
-        out->size + strlen(HM_CHECK_NAME) + strlen(check->name) <= HM_TAG_BYTES_MAX) {
-        hm_buf_printf(out, HM_CHECK_NAME "%s", check->name);
-    }
+    write_name_field(check, out);
 }

@@ -30,6 +30,8 @@ struct hm_check_tag {
     char path[HM_TAG_BYTES_MAX + 1]; /* path of an HTTP check; empty: none */
     char id[HM_TAG_BYTES_MAX + 1];   /* distinguishes several checks; may be empty */
     char name[HM_TAG_BYTES_MAX + 1]; /* display name; omitted if it does not fit */
+    /* Server name (SNI) and Host header of an HTTPS check; empty: the default. */
+    char server_name[HM_TAG_BYTES_MAX + 1];
 };
 
 /* Parses the text after HM_CHECK_TAG. Returns false if it is not a valid check. */

@@ -281,7 +281,9 @@ static void add_check(struct hm_http_call *call, const struct hm_http_instance *
     hm_check_tag_write(&check.tag, &text);
     if (!hm_tag_is_valid(hm_buf_view(&text)) ||
         !hm_tags_add(tags, &only.tags_count, hm_buf_text(&text))) {
-        hm_http_refuse(call, 400, "a check ID must not contain control characters");
+        hm_http_refuse(call, 400,
+                       "the check is too long or contains control characters; change its ID, path "
+                       "or TLSServerName");
         return;
     }
     struct hm_addr at = hm_tags_address(instance->tags, instance->tags_count);

@@ -141,11 +141,22 @@ static void read_tags(const json_t *body, struct hm_consul_registration *out,
     }
 }
 
+/* Returns true for the usual names of the loopback address, with or without a trailing dot. */
+static bool is_loopback_name(const char *text)
+{
+    static const char *const names[] = {"localhost", "localhost.localdomain", "ip6-localhost"};
+    size_t size = strlen(text);
+    size -= size > 0 && text[size - 1] == '.';
+    return HM_FIND(names, HM_COUNT(names), name,
+                   strlen(*name) == size && strncasecmp(*name, text, size) == 0);
+}
+
 /* Returns true if `text` is an address of this machine, its host name, or its name in the cluster.
  */
 static bool is_this_machine(struct hm_consul *consul, const char *text)
 {
-    return hm_http_is_here(text) || hm_machine_names_contain(&consul->names, text);
+    return is_loopback_name(text) || hm_http_is_here(text) ||
+           hm_machine_names_contain(&consul->names, text);
 }
 
 /* Reads where an HTTP or TCP check connects to: "https://HOST:PORT/PATH", "HOST:PORT". */
@@ -166,8 +177,7 @@ static void read_target(const char *text, struct hm_consul *consul, const struct
     tag->port = *port == ':' ? (uint32_t)strtoul(port + 1, NULL, 10)
                 : scheme     ? is_tls ? 443 : 80
                              : 0;
-    tag->here =
-        strcmp(host, "localhost") == 0 || strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
+    tag->here = is_loopback_name(host) || strncmp(host, "127.", 4) == 0 || strcmp(host, "::1") == 0;
     if (scheme) {
         tag->what = is_tls ? HM_CHECK_HTTPS : HM_CHECK_HTTP;
         snprintf(tag->path, sizeof tag->path, "%s%s", *path == '/' ? "" : "/", path);
@@ -183,6 +193,25 @@ static void read_target(const char *text, struct hm_consul *consul, const struct
                "a check can connect only to this machine, and %.60s is not one of its addresses",
                host);
     }
+}
+
+/* Reads TLSServerName, which affects only HTTPS checks. TLS never sends an IP address as the server
+ * name (RFC 6066, section 3). */
+static void read_server_name(const json_t *body, struct hm_check_tag *tag,
+                             struct hm_consul_refusal *refusal)
+{
+    const char *text = hm_consul_text(body, "TLSServerName", refusal);
+    struct hm_bytes name = hm_bytes_of_text(text);
+    struct hm_addr addr;
+    if (tag->what != HM_CHECK_HTTPS || name.size == 0 || hm_addr_parse(text, 0, &addr)) {
+        return;
+    }
+    name.size -= text[name.size - 1] == '.';
+    if (!hm_name_is_domain(name)) {
+        refuse(refusal, 400, "TLSServerName must be a domain name, such as api.example.org");
+        return;
+    }
+    snprintf(tag->server_name, sizeof tag->server_name, "%.*s", HM_TEXT(name));
 }
 
 uint32_t hm_consul_time(const json_t *object, const char *name, struct hm_consul_refusal *refusal)
@@ -223,6 +252,7 @@ bool hm_consul_check_read(const json_t *body, struct hm_consul *consul,
     }
     if (*http || *tcp) {
         read_target(*http ? http : tcp, consul, service, tag, refusal);
+        read_server_name(body, tag, refusal);
         if (tag->port == service->port) { /* probe the address that clients use */
             tag->port = 0;
             tag->here = 0;

@@ -85,6 +85,7 @@ static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const ch
 {
     bool reported = tag->what == HM_CHECK_REPORTED;
     uint32_t every_ms = reported ? HM_CHECK_REPORTED_ONCE : 500;
+    host = *tag->server_name ? tag->server_name : host;
     uint32_t fall = tag->fall ? tag->fall : 3;
     struct hm_check_plan plan = {
         .reported = reported,

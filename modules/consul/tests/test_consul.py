@@ -16,6 +16,7 @@ import urllib.parse
 from cluster import Cluster, free_ports, main, until
 from dnsquery import A, NOERROR, NXDOMAIN, SRV, ask, serial
 from rights import needs
+from test_checks import NAME, serve_tls
 from test_doctor import CLOCK_LIBRARY
 from test_http import ADMIN, TOKENS, Api, start_node
 
@@ -41,6 +42,22 @@ def index_of(api, path):
     return int(headers["X-Consul-Index"]), said
 
 
+def test_tls_server_name():
+    with Cluster() as cluster:
+        node, api = start(cluster, tokens=True)
+        port = serve_tls(cluster.dir)
+
+        def register(service, server_name):
+            check = {"HTTP": f"https://127.0.0.1:{port}/health", "TLSServerName": server_name, "Interval": "200ms", "Name": "tls"}
+            return api.send("PUT", "/v1/agent/service/register", {"Name": service, "Port": port, "Check": check})[0]
+
+        assert register("shop", NAME) == 200 and register("other", "other.example") == 200
+        until("the check passes", lambda: node.json("services", "shop")[0]["health"] == "passing")
+        until("the server rejects the other name", lambda: "TLS: " in node.json("services", "other")[0]["reason"])
+        assert [check["Name"] for check in api.get("/v1/health/checks/shop")] == ["tls"]
+        assert register("invalid", "a b") == 400
+
+
 def test_own_name_in_a_cluster_zone():
     """The node's DNS names count as this machine, in Address and as the target of a check."""
     with Cluster() as cluster:
@@ -55,13 +72,14 @@ def test_own_name_in_a_cluster_zone():
             check = {"Name": "port", "ServiceID": "shop", "TCP": f"{name}:8080", "Interval": "2s"}
             return api.send("PUT", "/v1/agent/check/register", check)[0]
 
-        for name in ("a.host.corp.internal", "A.Host.Corp.Internal.", "a.ns.host.corp.internal", "a.node.consul", "a"):
+        for name in ("a.host.corp.internal", "A.Host.Corp.Internal.", "a.ns.host.corp.internal", "a.node.consul", "a",
+                     "localhost", "LocalHost.", "localhost.localdomain"):
             check = {"HTTP": f"http://{name}:8080/", "Interval": "2s"}
             until(f"{name} is accepted", lambda n=name, c=check: register(Address=n, Check=c) == 200)
             assert api.get("/v1/agent/service/shop")["Address"] == "127.0.0.1"
             assert add_check(name) == 200, name
         for name in ("b.host.corp.internal", "ab.host.corp.internal", "a.host.example.com", "a.corp.internal",
-                     "a.host.corp.internal.example.com", "a.host."):
+                     "a.host.corp.internal.example.com", "a.host.", "localhost.example.com"):
             assert register(Address=name) == 501 and add_check(name) == 400, name
         node.stop()
         until("the node is ready again", node.start().is_healthy)

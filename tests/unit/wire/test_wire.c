@@ -87,6 +87,9 @@ TEST(test_checks_are_tags)
                                        "https:8443/",
                                        "/health every=10000 timeout=3000 gone=60000 here=1 id=a b",
                                        "told every=15000 id=x y name=a \"b\" check",
+                                       "https/ id=a name=sni=api.example.org b c",
+                                       "https/ name=sni=api",
+                                       "/ name=sni= sni=b",
                                        "/ name=c"};
     static const char *const bad[] = {"",     "tcp/",      ":80",       "none/",  "told/x", "/a b",
                                       ":0x/", "tcp:65536", "/a every=", "curl x", "https"};
