@@ -131,6 +131,14 @@ static bool describe_claim(const struct hm_node *node, const char *begin, char *
     return true;
 }
 
+/* Returns true if host is the only role that awaits authorization. Any member can announce
+ * services, so such a node is serving. */
+static bool lacks_only_host_role(const struct hm_node *node)
+{
+    HM_LOCAL(hm_buf, roles);
+    return hm_trust_sync_waits(node, &roles) && hm_text_is(hm_buf_view(&roles), " " HM_ROLE_HOST);
+}
+
 /* Writes the summary of a healthy node. `suspects` of the `count` monitored nodes are
  * unresponsive. */
 static enum hm_status describe_healthy(struct hm_node *node, size_t suspects, size_t count,
@@ -154,6 +162,12 @@ static enum hm_status describe_healthy(struct hm_node *node, size_t suspects, si
                  "healthy, but no control node responds, so this node may miss changes. Possible "
                  "causes: the control nodes are down, a firewall blocks TCP, or the cluster key "
                  "was changed");
+    } else if (lacks_only_host_role(node)) {
+        snprintf(text, size,
+                 "healthy, but the member list omits role host, which is not in this node's "
+                 "authorization record. Its services are still served. On a control node, run: "
+                 "hivemind allow %s host",
+                 node->config.name.text);
     } else if (suspects) {
         snprintf(text, size, "healthy, %zu of the %zu monitored nodes suspect", suspects, count);
     } else {
@@ -210,7 +224,8 @@ enum hm_status hm_node_health_summary(struct hm_node *node, char *text, size_t s
     /* A role that awaits authorization receives no state, so its cached state stays stale until
      * the role is allowed. */
     HM_LOCAL(hm_buf, roles);
-    bool waits = node->phase == HM_PHASE_MEMBER && hm_trust_sync_waits(node, &roles);
+    bool waits = node->phase == HM_PHASE_MEMBER && hm_trust_sync_waits(node, &roles) &&
+                 !lacks_only_host_role(node);
     if (node->stale && !waits) {
         snprintf(text, size,
                  "stale: the control plane was recovered; serving the previous state until the new "
