@@ -1,11 +1,13 @@
 /* `hivemind announce`: announces a service of this host, and waits until DNS and nginx serve it. */
 #include "core/cli/declared_services.h"
+#include "core/cli/health_wait.h"
 #include "core/cli/propagation_output.h"
 #include "core/conf/networks.h"
 #include "core/conf/quoting.h"
 #include "core/io/text_file.h"
 #include "core/machine/http_probe.h"
 #include "core/wire/check_tag.h"
+#include "core/wire/dropped_settings.h"
 #include "core/wire/feature.h"
 #include "core/wire/message.h"
 #include "core/wire/site_settings.h"
@@ -81,6 +83,7 @@ static const struct argp_option options[] = {
     {"take-over", KEY_TAKE, 0, 0,
      "Take over virtual hosts that are reserved for another service. A reservation lasts for a day "
      "after that service is withdrawn. Use PORT 0 if the service runs only on other machines"},
+    HM_OPTION_WAIT_HEALTHY,
     {"label", KEY_LABEL, 0, OPTION_HIDDEN,
      "Print the encoded announcement (used internally to parse container labels)"},
     {0},
@@ -290,6 +293,11 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     own->announce.vhosts = own->vhosts;
     own->announce.timeout_ms = given->options.timeout_ms;
     check_site_settings(&own->announce, state);
+    hm_health_wait_check_option(given, state);
+    if (hm_given_option(given, HM_KEY_WAIT_HEALTHY) &&
+        (own->announce.port == 0 || hm_given_option(given, KEY_LABEL))) {
+        argp_error(state, "--wait-healthy cannot be used with PORT 0 or in a container label");
+    }
     uint32_t sites = own->announce.vhosts_count - own->redirects;
     if (own->redirects && (sites == 0 || own->vhosts->name.data[0] == '*')) {
         argp_error(state, "--redirect needs --vhost: the first --vhost is the redirect target, and "
@@ -311,7 +319,7 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
                 state,
                 "--public needs --vhost, and cannot be combined with --internal or --allow-from");
         }
-        /* This must be the last tag, because run_announce removes it afterwards. */
+        /* This must be the last tag, because remove_public_tag removes it afterwards. */
         add_tag(own, "--public", HM_ALLOW_TAG HM_ALLOW_ANY, state);
     }
     if (own->takes && own->announce.vhosts_count == 0) {
@@ -388,7 +396,7 @@ static void hint_at_vhost(struct hm_given *given, const struct hm_name *service)
 {
     if (is_alone(given, service)) {
         struct hm_bytes zone = find_zone(given);
-        printf("  to serve it through nginx, add --vhost %s.%.*s\n", service->text,
+        printf("  to give it a virtual host in nginx, add --vhost %s.%.*s\n", service->text,
                zone.size ? (int)zone.size : 4, zone.size ? (const char *)zone.data : "ZONE");
     }
 }
@@ -416,37 +424,37 @@ static bool has_site(const struct hm_instance_view *instance, struct hm_bytes na
                    hm_bytes_equal(site->name, name));
 }
 
-/* Warns if the service receives no traffic, or has lost virtual hosts. Returns true if it has
- * lost a virtual host. */
-static bool warn_unserved(const struct hm_instance_view *before, const struct hm_instance_view *now)
+/* Warns if the announcement reverses the direction of a redirect. */
+static void warn_reversed_redirect(const struct hm_instance_view *before,
+                                   const struct hm_announce *now)
 {
-    HM_LOCAL(hm_buf, lost);
-    if (now && hm_bytes_equal(now->reason, hm_bytes_of_text("draining"))) {
-        hm_complain("warning: %s is drained and receives no new requests. To resume traffic, run:\n"
-                    "  hivemind undrain",
-                    now->service.text);
+    if (!before || before->vhosts_count == 0 || now->vhosts_count == 0) {
+        return;
     }
-    if (before && now && before->vhosts_count && now->vhosts_count &&
-        !hm_bytes_equal(before->vhosts->name, now->vhosts->name) &&
+    if (!hm_bytes_equal(before->vhosts->name, now->vhosts->name) &&
         hm_tags_redirect(before->tags, before->tags_count, now->vhosts->name) &&
         hm_tags_redirect(now->tags, now->tags_count, before->vhosts->name)) {
         hm_complain(
             "warning: browsers cache the previous, opposite redirect for an hour, which causes a "
             "redirect loop. Announce both names with --vhost until the hour has passed");
     }
-    for (uint32_t i = 0; before && now && i < before->vhosts_count; i++) {
-        struct hm_bytes name = before->vhosts[i].name;
-        if (!has_site(now, name)) {
-            bool redirects = i > 0 && hm_tags_redirect(before->tags, before->tags_count, name);
-            hm_buf_printf(&lost, " --%s %.*s", redirects ? "redirect" : "vhost", HM_TEXT(name));
-        }
+}
+
+/* Warns of the settings that a service with a check command has dropped. The node cannot report
+ * those settings, because the service is replaced by a reload of the configuration. */
+static void warn_dropped_by_reload(const struct hm_instance_view *before,
+                                   const struct hm_announce *now)
+{
+    HM_LOCAL(hm_buf, warning);
+    const struct hm_announce previous = {.weight = before->weight,
+                                         .tags = before->tags,
+                                         .tags_count = before->tags_count,
+                                         .vhosts = before->vhosts,
+                                         .vhosts_count = before->vhosts_count};
+    hm_dropped_settings_describe(&previous, now, &warning);
+    if (warning.size) {
+        hm_complain("warning: %s", hm_buf_text(&warning));
     }
-    if (lost.size) {
-        hm_complain("warning: this announcement removed virtual hosts from %s on port %u. To keep "
-                    "them, repeat the command and add:%.*s",
-                    now->service.text, now->addr.port, HM_TEXT(lost));
-    }
-    return lost.size;
 }
 
 /* Warns when nginx itself listens on the announced port, and has no `server` for a virtual host. */
@@ -575,6 +583,78 @@ static int write_label(const struct arguments *own)
     return fwrite(bytes.data, 1, bytes.size, stdout) == bytes.size ? EXIT_OK : EXIT_FAILED;
 }
 
+/* Announces again without the tag of --public, which would otherwise also delete later allowlists.
+ * `status` is the result of the first announcement. */
+static void remove_public_tag(struct hm_given *given, struct hm_message *request, uint16_t status)
+{
+    struct hm_message reply;
+    request->announce.tags_count--;
+    struct hm_message repeated = *request;
+    repeated.announce.timeout_ms /= 2; /* so that the report arrives before the timeout */
+    if (!query_quietly(given, &repeated, HM_MSG_change_report, &reply)) {
+        hm_complain("warning: could not remove the temporary tag allow=any. Repeat the command "
+                    "without --public");
+    } else if (status == HM_NAME_TAKEN) {
+        hm_complain("warning: --public has no effect on a rejected virtual host. Repeat the "
+                    "command when the service owns the virtual host");
+    } else if (status == HM_NOT_COMMITTED) {
+        hm_complain("warning: --public was not saved because there is no quorum. Repeat the "
+                    "command when quorum is restored");
+    }
+}
+
+/* Prints the warnings and hints that need further queries. `before` may be NULL. */
+static void print_advice(struct hm_given *given, const struct hm_announce *announce,
+                         const struct hm_instance_view *before,
+                         const struct hm_change_report *report)
+{
+    warn_reversed_redirect(before, announce);
+    hm_warn_closed(&announce->service, &report->addr);
+    warn_mixed(given, announce, &report->addr);
+    if (has_role(report, "dns")) {
+        /* Report any DNS records that the service's names now shadow. */
+        (void)report_name_conflicts(given, announce, HM_DNS_REQUEST_ANNOUNCED);
+    }
+    if (has_role(report, "nginx")) {
+        warn_loop(announce, &report->addr);
+        if (announce->vhosts_count == 0 && !(before && before->vhosts_count)) {
+            hint_at_vhost(given, &announce->service);
+        }
+    }
+}
+
+static int announce_instance(struct hm_given *given)
+{
+    const struct arguments *own = given->own;
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_instance_view *before = find_local_instance(given, &own->announce, &arena);
+    struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
+    struct hm_message reply;
+    if (own->command) {
+        int code = declare_service(given);
+        if (code != EXIT_OK) {
+            return code;
+        }
+        if (before) {
+            warn_dropped_by_reload(before, &own->announce);
+        }
+        request.announce.weight = 0; /* the configuration file sets the weight and the tags */
+        request.announce.tags_count = 0;
+    }
+    int code = hm_change_send(given, &request, &reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (hm_given_option(given, KEY_PUBLIC) && !own->command && hm_change_is_made(&reply)) {
+        remove_public_tag(given, &request, reply.change_report.status);
+    }
+    code = hm_health_wait_and_print(given, &request, &reply, own->announce.service.text, "");
+    if (!given->options.json && hm_change_is_made(&reply)) {
+        print_advice(given, &own->announce, before, &reply.change_report);
+    }
+    return code;
+}
+
 static int run_announce(struct hm_given *given)
 {
     const struct arguments *own = given->own;
@@ -591,68 +671,21 @@ static int run_announce(struct hm_given *given)
     if (code == EXIT_OK && own->announce.port == 0 && !given->options.json) {
         printf("%s has taken over the virtual hosts\n", own->announce.service.text);
     }
-    struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
-    if (code == EXIT_OK && own->announce.port && own->command) {
-        code = declare_service(given);
-        request.announce.weight = 0; /* the configuration file sets the weight and the tags */
-        request.announce.tags_count = 0;
-    }
-    if (code != EXIT_OK || own->announce.port == 0) {
-        return code;
-    }
-    struct hm_change_report report = {0};
-    HM_LOCAL(hm_arena, old);
-    HM_LOCAL(hm_arena, new);
-    const struct hm_instance_view *before = find_local_instance(given, &own->announce, &old);
-    code = hm_change_request(given, &request, own->announce.service.text, "", &report);
-    if (hm_given_option(given, KEY_PUBLIC) && request.announce.tags_count &&
-        !hm_addr_is_none(&report.addr)) {
-        /* Announce again without the tag, which would otherwise also delete later allowlists. */
-        struct hm_message reply;
-        request.announce.tags_count--;
-        request.announce.timeout_ms /= 2; /* so that the report arrives before the timeout */
-        if (!query_quietly(given, &request, HM_MSG_change_report, &reply)) {
-            hm_complain("warning: could not remove the temporary tag allow=any. Repeat the command "
-                        "without --public");
-        } else if (report.status == HM_NAME_TAKEN) {
-            hm_complain("warning: --public has no effect on a rejected virtual host. Repeat the "
-                        "command when the service owns the virtual host");
-        } else if (report.status == HM_NOT_COMMITTED) {
-            hm_complain("warning: --public was not saved because there is no quorum. Repeat the "
-                        "command when quorum is restored");
-        }
-    }
-    if (!given->options.json && !hm_addr_is_none(&report.addr)) {
-        bool hints = own->announce.vhosts_count == 0 && has_role(&report, "nginx");
-        bool has_dns = has_role(&report, "dns");
-        hints = !warn_unserved(before, find_local_instance(given, &own->announce, &new)) && hints;
-        hm_warn_closed(&own->announce.service, &report.addr);
-        warn_mixed(given, &own->announce, &report.addr);
-        if (has_dns) {
-            /* Report any DNS records that the service's names now shadow. */
-            (void)report_name_conflicts(given, &own->announce, HM_DNS_REQUEST_ANNOUNCED);
-        }
-        if (has_role(&report, "nginx")) {
-            warn_loop(&own->announce, &report.addr);
-        }
-        if (hints) {
-            hint_at_vhost(given, &own->announce.service);
-        }
-    }
-    return code;
+    return code == EXIT_OK && own->announce.port ? announce_instance(given) : code;
 }
 
 const struct hm_command hm_command_announce = {
     .name = "announce",
     .words = "NAME PORT",
     .help = "announce a service on this machine",
-    .doc = "Announce the service NAME on PORT of this machine, and wait until all DNS and nginx "
-           "nodes serve it. This replaces an earlier announcement with the same NAME and PORT, "
-           "including its virtual hosts.\vThe exit code is 0 if the announcement is committed. If "
-           "some nodes do not serve the instance within the timeout, the command lists those "
-           "nodes and still succeeds. The exit code is 1 if a virtual host is rejected. It is 5 if "
-           "the announcement was "
-           "sent to the nodes but cannot be committed because there is no quorum.",
+    .doc = "Announce the service NAME on PORT of this machine, and wait for its first health check "
+           "and until all DNS and nginx nodes have the change. This replaces an earlier "
+           "announcement with the same NAME and PORT, including all its settings.\vThe exit code "
+           "is 0 if the announcement is committed. If the instance is not healthy, or some nodes "
+           "do not serve it within the timeout, the command prints a warning and still succeeds, "
+           "unless you use --wait-healthy. The exit code is 1 if a virtual host is rejected. It is "
+           "5 if the announcement was sent to the nodes but cannot be committed because there is "
+           "no quorum.",
     .alone_with = KEY_LABEL,
     .example = "web 8080",
     .options = options,

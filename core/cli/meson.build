@@ -19,6 +19,7 @@ cli_files = files(
   'declared_services.c',
   'emit.c',
   'events.c',
+  'health_wait.c',
   'help_topics.c',
   'join_token.c',
   'log.c',

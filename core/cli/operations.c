@@ -2,6 +2,7 @@
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 #include "core/cli/declared_services.h"
+#include "core/cli/health_wait.h"
 #include "core/cli/propagation_output.h"
 #include "core/show/request_builder.h"
 #include "core/wire/tags.h"
@@ -56,6 +57,9 @@ void hm_operation_read_parameters(struct hm_given *given, struct argp_state *sta
         } else if (key->required) {
             hm_refuse_arguments(given->command, state, NULL);
         }
+    }
+    if (option->key == HM_KEY_WAIT_HEALTHY) {
+        hm_health_wait_check_option(given, state);
     }
 }
 
@@ -138,19 +142,34 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
     }
 }
 
+static const char *describe_selection(const struct hm_change_instance *requested)
+{
+    return requested->service.size ? requested->service.text : "all services";
+}
+
 static int run_drain(struct hm_given *given)
 {
     struct hm_message *request = given->own;
     struct hm_change_instance *requested = &request->change_instance;
-    bool drains = requested->what == HM_DRAIN;
     requested->timeout_ms = given->options.timeout_ms;
-    int code = hm_change_request(given, request,
-                                 requested->service.size ? requested->service.text : "all services",
-                                 drains ? " drained," : " undrained,", NULL);
-    if (code == EXIT_OK && drains) {
+    int code = hm_change_request(given, request, describe_selection(requested), " drained,");
+    if (code == EXIT_OK) {
         warn_of_last(given, &requested->service);
     }
     return code;
+}
+
+static int run_undrain(struct hm_given *given)
+{
+    struct hm_message *request = given->own;
+    struct hm_message reply;
+    request->change_instance.timeout_ms = given->options.timeout_ms;
+    int code = hm_change_send(given, request, &reply);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    return hm_health_wait_and_print(given, request, &reply,
+                                    describe_selection(&request->change_instance), " undrained,");
 }
 
 static int run_withdraw(struct hm_given *given)
@@ -161,11 +180,10 @@ static int run_withdraw(struct hm_given *given)
     requested->timeout_ms = given->options.timeout_ms;
     if (requested->address.family ||
         !hm_undeclare(given, &requested->service, requested->port, &code)) {
-        return hm_change_request(given, request, requested->service.text, " withdrawn,", NULL);
+        return hm_change_request(given, request, requested->service.text, " withdrawn,");
     }
     given->client.unsaid = HM_NOT_FOUND; /* the service may have no other instance */
-    code = code ? code
-                : hm_change_request(given, request, requested->service.text, " withdrawn,", NULL);
+    code = code ? code : hm_change_request(given, request, requested->service.text, " withdrawn,");
     if (code == EXIT_NOT_FOUND && given->options.json) {
         hm_print_reply(given, &HM_MSG(change_report));
     } else if (code == EXIT_NOT_FOUND) {
@@ -214,6 +232,7 @@ static int run_control_status(struct hm_given *given)
     static const struct argp_option operation##_options[] = {__VA_ARGS__ {0}};
 #define HM_ARGUMENT(...)
 #define HM_OPTION(name, letter, value, type, help, ...) {#name, letter, value, 0, help, 0},
+#define HM_COMMAND_OPTION(option) option,
 #define HM_QUERY(...)
 #define HM_COMMAND(...)
 #define HM_ROUTE(...)

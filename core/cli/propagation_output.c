@@ -82,32 +82,71 @@ static bool is_harmless_delay(const struct hm_message *request,
            HM_FIND(report->serving, report->serving_count, role, role->served < role->total);
 }
 
-int hm_change_request(struct hm_given *given, const struct hm_message *request, const char *subject,
-                      const char *what, struct hm_change_report *out)
+int hm_change_send(struct hm_given *given, const struct hm_message *request,
+                   struct hm_message *reply)
 {
-    struct hm_message reply;
-    int code =
-        hm_client_request(&given->client, request, EXTRA_WAIT_MS, HM_MSG_change_report, &reply);
-    if (code != EXIT_OK) {
-        return code;
+    struct hm_client *client = &given->client;
+    uint32_t wait_ms = client->timeout_ms + EXTRA_WAIT_MS;
+    hm_arena_clear(&client->arena);
+    enum hm_status status = hm_control_request(&client->control, request, wait_ms,
+                                               HM_MSG_change_report, &client->arena, reply);
+    bool is_refused = reply->kind == HM_MSG_answer && reply->answer.status != HM_OK;
+    return status == HM_OK || is_refused ? EXIT_OK : hm_complain_unanswered(status, wait_ms);
+}
+
+/* Returns true if the change is committed and has reached all nodes, whatever the health of the
+ * instance. The report's reason is then only a warning. */
+static bool is_propagated(const struct hm_change_report *report)
+{
+    return report->status == HM_OK || report->status == HM_NOT_READY;
+}
+
+bool hm_change_is_made(const struct hm_message *reply)
+{
+    const struct hm_change_report *report = &reply->change_report;
+    if (reply->kind != HM_MSG_change_report) {
+        return false;
     }
-    const struct hm_change_report *report = &reply.change_report;
-    bool known = report->status == HM_OK || report->status == HM_TIMEOUT ||
-                 report->status == HM_NOT_COMMITTED;
-    if (!known && !report->index) {
+    return report->index || is_propagated(report) || report->status == HM_TIMEOUT ||
+           report->status == HM_NOT_COMMITTED;
+}
+
+int hm_change_print(struct hm_given *given, const struct hm_message *request,
+                    const struct hm_message *reply, const char *subject, const char *what)
+{
+    const struct hm_change_report *report = &reply->change_report;
+    if (reply->kind == HM_MSG_answer) {
+        return reply->answer.status == given->client.unsaid
+                   ? hm_status_exit_code(given->client.unsaid)
+                   : hm_complain_status(reply->answer.status, reply->answer.reason);
+    }
+    if (!hm_change_is_made(reply)) {
         return hm_complain_status(report->status, report->reason);
     }
-    if (out) {
-        *out = *report;
-    }
     if (given->options.json) {
-        hm_print_reply(given, &reply);
+        hm_print_reply(given, reply);
     } else {
         print_line(report, subject, what);
+    }
+    if (is_propagated(report)) {
+        if (report->reason.size) {
+            hm_complain("warning: %.*s", HM_TEXT(report->reason));
+        }
+        return EXIT_OK;
+    }
+    if (!given->options.json) {
         report_failure(&given->client, report);
     }
     return is_harmless_delay(request, report) ? EXIT_OK
                                               : hm_status_exit_code((enum hm_status)report->status);
+}
+
+int hm_change_request(struct hm_given *given, const struct hm_message *request, const char *subject,
+                      const char *what)
+{
+    struct hm_message reply;
+    int code = hm_change_send(given, request, &reply);
+    return code == EXIT_OK ? hm_change_print(given, request, &reply, subject, what) : code;
 }
 
 void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)

@@ -415,14 +415,12 @@ void hm_module_watch_rejections(struct hm_module_ctx *ctx, hm_rejection_handler 
     ctx->on_rejections = handler;
 }
 
-void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t version,
-                             const struct hm_name *service, const struct hm_addr *addr,
-                             uint32_t timeout_ms)
+void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,
+                             const struct hm_host_change *change)
 {
     char prefix[HM_DISK_FILE_BYTES_MAX];
     saved_socket_name(ctx, "", prefix);
-    hm_propagation_report_begin(ctx->node, token, (struct hm_version){ctx->node->boot, version},
-                                service, addr, hm_data_last_write(ctx->node, prefix), timeout_ms);
+    hm_propagation_report_begin(ctx->node, token, change, hm_data_last_write(ctx->node, prefix));
 }
 
 #define SAME(ours, field, theirs)                                                                \

@@ -8,13 +8,23 @@
  * and appends it to the log. Returns the config's version, which increases only if the config
  * changed, or 0 if `config` is not a valid host_config. */
 uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config);
-/* Replies to a request with a change_report once `version` is committed and served by all
- * consumers, or the timeout expires. The report includes `addr` and, for `announce`, the
- * rejections for `service` (an empty name: for all services). The reply also waits until all
- * earlier hm_module_save_file files are durable, or reports the disk failure. */
-void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t version,
-                             const struct hm_name *service, const struct hm_addr *addr,
-                             uint32_t timeout_ms);
+
+/* A published change of the host config. */
+struct hm_host_change {
+    uint64_t version;       /* the result of hm_module_publish */
+    struct hm_name service; /* `announce` reports the rejections of this service; empty: of all */
+    struct hm_addr addr;    /* address to show to the user; may be none */
+    uint32_t timeout_ms;    /* remaining time for the report */
+    uint32_t waited_ms;     /* time that the request has already waited for health checks */
+    bool is_unready;        /* an instance is drained or unhealthy: HM_NOT_READY replaces HM_OK */
+    const char *warning;    /* appended to the reason of the report; NULL: none */
+};
+
+/* Replies to a request with a change_report once the change is committed and served by all
+ * consumers, or the timeout expires. The reply also waits until all earlier hm_module_save_file
+ * files are durable, or reports the disk failure. Copies `change`. */
+void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,
+                             const struct hm_host_change *change);
 /* Replies to a request with an encoded core message, and fills in the message's `call` field. */
 void hm_module_reply_message(struct hm_module_ctx *ctx, uint64_t token, struct hm_bytes message);
 

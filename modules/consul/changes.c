@@ -29,7 +29,7 @@ void hm_consul_add_step(struct hm_http_call *call, struct hm_message step)
 }
 
 /* Takes the answer to a step. False: the request was refused. A committed change is a success, even
- * if some nodes do not serve it yet. */
+ * if some nodes do not serve it yet, or the instance is not healthy. */
 static bool check_reply(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct change *change = call->own;
@@ -42,7 +42,9 @@ static bool check_reply(struct hm_http_call *call, const struct hm_message *repl
             withdraws && reply->kind == HM_MSG_answer && reply->answer.status == HM_NOT_FOUND;
         return is_gone || !hm_http_refused(call, reply, HM_MSG_answer);
     }
-    if (report->status != HM_OK && !(report->status == HM_TIMEOUT && report->index)) {
+    bool is_committed = report->status == HM_OK || report->status == HM_NOT_READY ||
+                        (report->status == HM_TIMEOUT && report->index);
+    if (!is_committed) {
         hm_http_refuse_status(call, (enum hm_status)report->status, report->reason);
         return false;
     }

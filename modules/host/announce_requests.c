@@ -1,17 +1,12 @@
 /* Handles the announce, withdraw and drain requests from local users and scripts. */
 #include "core/roles/host_calls.h"
+#include "core/wire/dropped_settings.h"
 #include "core/wire/tags.h"
 #include "modules/host/extension.h"
 #include "modules/host/host.h"
 
 #include <stdio.h>
 #include <string.h>
-
-#define UNDRAINS_MAX 64u
-/* Maximum wait of an undrain request; below the time limit for a reply. */
-#define UNDRAIN_MS_MAX 50000u
-/* Time for other nodes to learn of the result, after the check has passed. */
-#define REPORT_MS 1000u
 
 /* Completes a request with an error status and message. */
 __attribute__((format(printf, 4, 5))) static enum hm_status
@@ -31,9 +26,12 @@ static enum hm_status publish_change(struct hm_host *host, const struct hm_host_
                                      const struct hm_name *service, const struct hm_addr *addr,
                                      uint32_t timeout_ms)
 {
-    uint64_t version = hm_host_publish(host);
+    const struct hm_host_change change = {.version = hm_host_publish(host),
+                                          .service = *service,
+                                          .addr = *addr,
+                                          .timeout_ms = timeout_ms};
     hm_host_wake(host);
-    hm_module_report_change(host->ctx, request->token, version, service, addr, timeout_ms);
+    hm_module_report_change(host->ctx, request->token, &change);
     hm_host_keep_temporary(host);
     return HM_OK;
 }
@@ -124,6 +122,20 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     return own;
 }
 
+/* Returns the announcement that describes an instance. The result borrows the instance's lists. */
+static struct hm_announce announcement_of(const struct hm_host_service *instance)
+{
+    const struct hm_service *service = &instance->service;
+    return (struct hm_announce){.service = service->name,
+                                .port = service->port,
+                                .weight = service->weight,
+                                .tags = service->tags,
+                                .tags_count = service->tags_count,
+                                .vhosts = service->vhosts,
+                                .vhosts_count = service->vhosts_count,
+                                .ttl_s = instance->ttl_s};
+}
+
 static enum hm_status handle_announce(struct hm_host *host, const struct hm_host_request *request,
                                       const struct hm_announce *requested)
 {
@@ -137,9 +149,14 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
         .vhosts_count = requested->vhosts_count,
     };
     HM_LOCAL(hm_buf, why);
+    HM_LOCAL(hm_buf, dropped);
     enum hm_status status;
     const struct hm_host_service *before =
         hm_host_services_find(&host->settings.services, &service);
+    if (before && !before->place) {
+        const struct hm_announce previous = announcement_of(before);
+        hm_dropped_settings_describe(&previous, requested, &dropped);
+    }
     if (!before || !before->place || !is_declared(&before->service, requested)) {
         struct hm_host_service *own =
             hm_host_announce(host, &service, request->is_owners, &status, &why);
@@ -156,29 +173,26 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
                        hm_module_now(host->ctx)); /* publish the first result immediately */
     }
     struct hm_addr addr = hm_host_addr(host, &service);
-    return publish_change(host, request, &service.name, &addr, requested->timeout_ms);
+    if (request->message->kind != HM_MSG_announce) {
+        return publish_change(host, request, &service.name, &addr, requested->timeout_ms);
+    }
+    const struct hm_change_instance selector = {.service = service.name,
+                                                .port = service.port,
+                                                .address = addr,
+                                                .timeout_ms = requested->timeout_ms};
+    hm_host_report_after_checks(host, request, &selector, &addr,
+                                dropped.size ? hm_buf_text(&dropped) : NULL);
+    return HM_OK;
 }
 
-static bool is_meant(const struct hm_host *host, const struct hm_host_service *own,
-                     const struct hm_change_instance *requested)
-{
-    struct hm_addr addr = hm_host_addr(host, &own->service);
-    return (requested->service.size == 0 ||
-            hm_name_equal_nocase(&own->service.name, &requested->service)) &&
-           (requested->port == 0 || own->service.port == requested->port) &&
-           (hm_addr_is_none(&requested->address) || hm_addr_same_ip(&requested->address, &addr));
-}
-
-/* Returns the last service that matches the request, or NULL. With `waits`, only services that
- * are waiting for a check match. */
-static const struct hm_host_service *
-find_meant(const struct hm_host *host, const struct hm_change_instance *requested, bool waits)
+/* Returns the last service that matches the request, or NULL. */
+static const struct hm_host_service *find_selected(const struct hm_host *host,
+                                                   const struct hm_change_instance *requested)
 {
     const struct hm_host_service *found = NULL;
     for (size_t i = 0; i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
-        bool is_it = is_meant(host, own, requested) && (!waits || hm_check_waits(own->check));
-        found = is_it ? own : found;
+        found = hm_host_is_selected(host, own, requested) ? own : found;
     }
     return found;
 }
@@ -206,16 +220,11 @@ static enum hm_status set_tags(struct hm_host *host, const struct hm_host_reques
                                const struct hm_host_service *own,
                                const struct hm_change_instance *requested)
 {
-    return handle_announce(host, request,
-                           &(struct hm_announce){.service = own->service.name,
-                                                 .port = own->service.port,
-                                                 .weight = own->service.weight,
-                                                 .tags = requested->tags,
-                                                 .tags_count = requested->tags_count,
-                                                 .vhosts = own->service.vhosts,
-                                                 .vhosts_count = own->service.vhosts_count,
-                                                 .ttl_s = own->ttl_s,
-                                                 .timeout_ms = requested->timeout_ms});
+    struct hm_announce announce = announcement_of(own);
+    announce.tags = requested->tags;
+    announce.tags_count = requested->tags_count;
+    announce.timeout_ms = requested->timeout_ms;
+    return handle_announce(host, request, &announce);
 }
 
 /* Returns true if commands must not change the service. A container's service may be changed if
@@ -236,7 +245,7 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
     size_t announced = 0;
     for (size_t i = 0; i < services->count; i++) {
         const struct hm_host_service *own = services->items[i];
-        if (is_meant(host, own, requested)) {
+        if (hm_host_is_selected(host, own, requested)) {
             announced += !is_fixed(own);
             declared = is_fixed(own) && !declared ? own : declared;
         }
@@ -250,7 +259,7 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
     struct hm_addr addr = {0};
     for (size_t i = services->count; i > 0; i--) {
         struct hm_host_service *own = services->items[i - 1];
-        if (!is_fixed(own) && is_meant(host, own, requested)) {
+        if (!is_fixed(own) && hm_host_is_selected(host, own, requested)) {
             kept = kept || own->expires == HM_NEVER;
             /* Record the address if only one instance is withdrawn. */
             addr = announced == 1 ? hm_host_addr(host, &own->service) : addr;
@@ -267,53 +276,8 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
 
 /* ---- drain ---- */
 
-/* Lets an undrain wait for new checks, because an application that was stopped while it was drained
- * may not be up yet. */
-static enum hm_status wait_for_checks(struct hm_host *host, const struct hm_host_request *request,
-                                      const struct hm_change_instance *requested)
-{
-    hm_ms timeout = hm_min(requested->timeout_ms, UNDRAIN_MS_MAX);
-    if (host->undrain_count == UNDRAINS_MAX) {
-        return refuse(host, request, HM_FULL,
-                      "%u undrain commands are already waiting for health checks; try again later",
-                      UNDRAINS_MAX);
-    }
-    HM_APPEND(host->undrains, host->undrain_count) =
-        (struct hm_undrain){request->token, *requested, hm_module_now(host->ctx) + timeout};
-    hm_host_publish(host);
-    hm_host_wake(host);
-    return HM_OK;
-}
-
-void hm_host_tick_undrains(struct hm_host *host)
-{
-    hm_ms now = hm_module_now(host->ctx);
-    for (size_t i = host->undrain_count; i-- > 0;) {
-        struct hm_undrain wait = host->undrains[i];
-        const struct hm_host_service *waiting = find_meant(host, &wait.requested, true);
-        struct hm_message message = HM_MSG(drain);
-        struct hm_host_request request = {.message = &message, .token = wait.token};
-        if (waiting && now < wait.until) {
-            continue;
-        }
-        host->undrains[i] = host->undrains[--host->undrain_count];
-        if (waiting) {
-            const char *why = hm_check_why(waiting->check);
-            refuse(host, &request, HM_TIMEOUT,
-                   "service %s on port %u receives no traffic until its health check passes%s%s",
-                   waiting->service.name.text, waiting->service.port, *why ? ": " : "", why);
-        } else {
-            publish_change(host, &request, &wait.requested.service, &(struct hm_addr){0},
-                           REPORT_MS);
-        }
-    }
-}
-
-hm_ms hm_host_undrains_deadline(const struct hm_host *host)
-{
-    return HM_LEAST(host->undrains, host->undrain_count, one, one->until);
-}
-
+/* An undrained service must pass a new check, because an application that was stopped while it was
+ * drained may not be up yet. */
 static void set_draining(struct hm_host_service *own, bool draining)
 {
     if (own->check) {
@@ -332,7 +296,7 @@ static enum hm_status handle_drain(struct hm_host *host, const struct hm_host_re
     size_t matching = 0;
     for (size_t i = 0; i < services->count; i++) {
         struct hm_host_service *own = services->items[i];
-        if (is_meant(host, own, requested)) {
+        if (hm_host_is_selected(host, own, requested)) {
             set_draining(own, draining);
             addr = matching++ ? (struct hm_addr){0} : hm_host_addr(host, &own->service);
             if (requested->service.size) {
@@ -346,8 +310,9 @@ static enum hm_status handle_drain(struct hm_host *host, const struct hm_host_re
         hm_host_drain_all(host, draining, request->token);
         addr = (struct hm_addr){0};
     }
-    if (find_meant(host, requested, true)) {
-        return wait_for_checks(host, request, requested);
+    if (!draining) {
+        hm_host_report_after_checks(host, request, requested, &addr, NULL);
+        return HM_OK;
     }
     return publish_change(host, request, &requested->service, &addr, requested->timeout_ms);
 }
@@ -394,7 +359,7 @@ static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_ho
     uint32_t *count = &reply.checks_reply.checks_count;
     for (size_t i = 0; i < host->settings.services.count && *count < STATES_MAX; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
-        const struct hm_check *check = is_meant(host, own, &meant) ? own->check : NULL;
+        const struct hm_check *check = hm_host_is_selected(host, own, &meant) ? own->check : NULL;
         for (; check && *count < STATES_MAX; check = hm_check_next(check)) {
             if (*hm_check_why(check)) {
                 states[(*count)++] = (struct hm_check_state){own->service.name, own->service.port,
@@ -411,7 +376,7 @@ static enum hm_status reply_with_checks(struct hm_host *host, const struct hm_ho
 static enum hm_status change_instance(struct hm_host *host, const struct hm_host_request *request,
                                       const struct hm_change_instance *requested)
 {
-    const struct hm_host_service *own = find_meant(host, requested, false);
+    const struct hm_host_service *own = find_selected(host, requested);
     bool is_all = requested->what <= HM_DRAIN && hm_addr_is_none(&requested->address);
     if (requested->service.size ? !own : !is_all) {
         return refuse_unknown(host, request, requested);

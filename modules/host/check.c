@@ -28,6 +28,7 @@ struct hm_check {
     uint32_t passes;         /* number of consecutive passes */
     uint32_t fails;          /* number of consecutive failures */
     struct hm_probe *probe;  /* the running probe; NULL: none */
+    bool is_result_pending;  /* see hm_check_request_result */
     /* The running command; NULL: none; never set together with `probe`. */
     struct hm_command_run *run;
     /* Descriptor from hm_command_cancel for a killed command that may still run; -1: none. */
@@ -404,6 +405,43 @@ bool hm_check_waits(const struct hm_check *check)
     return check && (check->waits || hm_check_waits(check->further));
 }
 
+static bool has_passed(const struct hm_check *check)
+{
+    if (check->plan.listens && check->health == HM_HEALTH_UNKNOWN) {
+        return !check->waits;
+    }
+    /* A changed check inherits the service's health before its first run. */
+    bool is_confirmed = check->passes > 0 || check->plan.reported;
+    return check->health == HM_HEALTH_PASSING && is_confirmed && !check->waits;
+}
+
+void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms)
+{
+    for (; check && hm_module_io(check->checks->ctx); check = check->further) {
+        if (has_passed(check) || check->plan.reported || check->plan.timeout_ms > timeout_ms) {
+            continue;
+        }
+        check->is_result_pending = true;
+        /* An additional run must not shorten the time that `fall` or `rise` require. */
+        if (check->health != HM_HEALTH_PASSING && check->passes == 0 && !is_running(check)) {
+            check->next_at = hm_module_now(check->checks->ctx);
+        }
+    }
+}
+
+bool hm_check_is_result_pending(const struct hm_check *check)
+{
+    return check && (check->is_result_pending || hm_check_is_result_pending(check->further));
+}
+
+const struct hm_check *hm_check_find_unpassed(const struct hm_check *check)
+{
+    while (check && has_passed(check)) {
+        check = check->further;
+    }
+    return check;
+}
+
 const char *hm_check_why(const struct hm_check *check)
 {
     return check->why;
@@ -440,6 +478,7 @@ static void handle_result(struct hm_check *check, bool passed, const char *why)
     const char *id = check->plan.id && !passed ? check->plan.id : "";
     snprintf(check->why, sizeof check->why, "%.200s%s%s", id, *id ? ": " : "", passed ? "" : why);
     check->well_at = passed ? hm_module_now(check->checks->ctx) : check->well_at;
+    check->is_result_pending = false;
     check->passes = passed ? check->passes + 1 : 0;
     check->fails = passed ? 0 : check->fails + 1;
     if (passed && (check->health == HM_HEALTH_UNKNOWN ||

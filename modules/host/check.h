@@ -79,6 +79,14 @@ void hm_check_presume(struct hm_check *check, enum hm_health health);
  * Otherwise releases the hold. */
 void hm_check_wait(struct hm_check *check, bool waits);
 bool hm_check_waits(const struct hm_check *check);
+/* Requests a new result from each check of a service that has not passed its latest run. Skips
+ * checks that may take longer than `timeout_ms`, and TTL checks. `check` may be NULL. */
+void hm_check_request_result(struct hm_check *check, uint32_t timeout_ms);
+/* Returns true while a result that hm_check_request_result requested is missing. */
+bool hm_check_is_result_pending(const struct hm_check *check);
+/* Returns the first check of a service that is not passing, or whose latest run has not confirmed
+ * that state. Returns NULL if there is none. A port that was never open is ignored. */
+const struct hm_check *hm_check_find_unpassed(const struct hm_check *check);
 /* Returns the check's id and the reason for its last failure, or "" if it has not failed. */
 const char *hm_check_why(const struct hm_check *check);
 /* Returns the next check of the same service, or NULL. Each check has a separate failure reason. */

@@ -6,13 +6,6 @@
 
 #include <string.h>
 
-/* An `undrain` request, which is answered when the services have passed a new check. */
-struct hm_undrain {
-    uint64_t token;
-    struct hm_change_instance requested; /* the request, without its lists and strings */
-    hm_ms until;
-};
-
 struct hm_host {
     struct hm_module_ctx *ctx;
     /* Its services also include the services announced by command. */
@@ -23,8 +16,8 @@ struct hm_host {
     bool drain_all;
     struct hm_drained_service *exceptions; /* services whose state differs from `drain_all` */
     uint32_t exceptions_count;             /* at most HM_HOST_SERVICES_MAX */
-    struct hm_undrain *undrains;           /* undrain requests that wait for a check */
-    size_t undrain_count;
+    struct hm_health_wait *health_waits;   /* requests that wait for a health check */
+    size_t health_wait_count;
     struct hm_buf passed;    /* the last stored node_passed message */
     uint64_t machine_start;  /* changes with every boot of the machine */
     struct hm_buf temporary; /* the last stored node_temporary message */
@@ -101,10 +94,22 @@ bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service
 void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining);
 /* Drains or undrains all services. With `keeps`, the state persists across restarts. */
 void hm_host_drain_all(struct hm_host *host, bool draining, bool keeps);
-/* Answers the undrain requests whose services have passed a check, or which have waited too
- * long. */
-void hm_host_tick_undrains(struct hm_host *host);
-hm_ms hm_host_undrains_deadline(const struct hm_host *host);
+/* Returns true if the instance has the service, port and address of `selector`. A field that is
+ * not set matches any instance. */
+bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_service *instance,
+                         const struct hm_change_instance *selector);
+/* Publishes an announcement or an undrain, and replies with a change report once the checks of the
+ * selected instances have a result. An undrain fails with HM_TIMEOUT unless the previously drained
+ * instances pass a new check within the timeout of `selector`. `addr` and `warning` (NULL: none)
+ * are copied into the report. */
+void hm_host_report_after_checks(struct hm_host *host, const struct hm_host_request *request,
+                                 const struct hm_change_instance *selector,
+                                 const struct hm_addr *addr, const char *warning);
+/* Answers the requests whose checks have a result, or which have waited too long. Call it after
+ * the results have been published. */
+void hm_host_tick_health_waits(struct hm_host *host);
+hm_ms hm_host_health_waits_deadline(const struct hm_host *host);
+void hm_host_free_health_waits(struct hm_host *host);
 /* Returns the service's custom address, or else the host's first address, with the service's
  * port. */
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);

@@ -27,6 +27,18 @@ struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service 
     return addr;
 }
 
+bool hm_host_is_selected(const struct hm_host *host, const struct hm_host_service *instance,
+                         const struct hm_change_instance *selector)
+{
+    const struct hm_service *service = &instance->service;
+    if ((selector->port && service->port != selector->port) ||
+        (selector->service.size && !hm_name_equal_nocase(&service->name, &selector->service))) {
+        return false;
+    }
+    struct hm_addr addr = hm_host_addr(host, service);
+    return hm_addr_is_none(&selector->address) || hm_addr_same_ip(&selector->address, &addr);
+}
+
 uint64_t hm_host_publish(struct hm_host *host)
 {
     if (host->undecided) {
@@ -60,8 +72,7 @@ uint64_t hm_host_publish(struct hm_host *host)
 void hm_host_wake(struct hm_host *host)
 {
     hm_ms soonest = hm_checks_deadline(&host->checks);
-    hm_ms undrained = hm_host_undrains_deadline(host);
-    soonest = hm_min(undrained, soonest);
+    soonest = hm_min(hm_host_health_waits_deadline(host), soonest);
     soonest = host->undecided ? hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest) : soonest;
 
     for (size_t i = 0; i < host->settings.services.count; i++) {
@@ -226,7 +237,7 @@ static void run_timers(struct hm_module_ctx *ctx, hm_ms now)
     }
     hm_host_keep_passed(host);
     hm_host_keep_temporary(host);
-    hm_host_tick_undrains(host);
+    hm_host_tick_health_waits(host);
     hm_host_wake(host);
 }
 
@@ -431,7 +442,7 @@ static void fini_host(struct hm_module_ctx *ctx)
     hm_host_extension_fini(host);
     hm_buf_fini(&host->refusals);
     hm_free(host->exceptions);
-    hm_free(host->undrains);
+    hm_host_free_health_waits(host);
 }
 
 static const struct hm_request_type requests[] = {

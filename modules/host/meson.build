@@ -10,6 +10,7 @@ module = {
     'check_tls.c',
     'drained_services.c',
     'extension.c',
+    'health_waits.c',
     'host_role.c',
     'run_checks.c',
     'services.c',

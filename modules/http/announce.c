@@ -85,7 +85,8 @@ const struct hm_http_route hm_http_post_service = {
     .subject = "name",
     .help =
         "register a service on this host. Registering the service again, for example to renew its "
-        "`ttl`, replaces the whole registration, so send `weight`, `tags` and `vhosts` each time",
+        "`ttl`, replaces the whole registration, so send `weight`, `tags` and `vhosts` each time. "
+        "`status` is `NOT_READY` if the instance is drained or has not passed its health check",
     .parameters = {announce_keys, HM_COUNT(announce_keys), "The service."},
     .handle = post_service,
     .reply = HM_MSG_change_report,

@@ -42,9 +42,12 @@ void hm_http_respond_answer(struct hm_http_call *call, const struct hm_message *
 }
 
 /* 200: the change is committed, and all nodes serve it. 202: it is committed, but some nodes have
- * not confirmed yet that they serve it. */
+ * not confirmed yet that they serve it. The health of the instance affects only the body. */
 static unsigned status_of_report(const struct hm_change_report *report)
 {
+    if (report->status == HM_NOT_READY) {
+        return 200;
+    }
     bool late = report->status == HM_TIMEOUT && report->index;
     return late ? 202 : hm_http_status_of((enum hm_status)report->status);
 }

@@ -102,17 +102,13 @@ uint64_t hm_module_publish(struct hm_module_ctx *ctx, struct hm_bytes config)
     return ctx->seq;
 }
 
-void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t version,
-                             const struct hm_name *service, const struct hm_addr *addr,
-                             uint32_t timeout_ms)
+void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,
+                             const struct hm_host_change *change)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     (void)token;
-    (void)service;
-    (void)timeout_ms;
     hm_buf_clear(&ctx->answer);
-    hm_buf_printf(&ctx->answer, "report %u %s", (unsigned)version,
-                  addr->family ? hm_addr_format(addr, text) : "-");
+    hm_buf_printf(&ctx->answer, "report %u %s", (unsigned)change->version,
+                  change->addr.family ? HM_ADDR_TEXT(&change->addr) : "-");
 }
 
 bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)

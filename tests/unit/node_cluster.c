@@ -105,8 +105,11 @@ static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_reques
     struct hm_version version = hm_module_publish_config(
         ctx, &(struct hm_host_config){.services = &service, .services_count = 1});
     hm_module_save_file(ctx, "announcements", hm_name_bytes(&wanted->service));
-    hm_module_report_change(ctx, request->token, version.seq, &wanted->service,
-                            &hm_module_node_config(ctx)->addr, wanted->timeout_ms);
+    hm_module_report_change(ctx, request->token,
+                            &(struct hm_host_change){.version = version.seq,
+                                                     .service = wanted->service,
+                                                     .addr = hm_module_node_config(ctx)->addr,
+                                                     .timeout_ms = wanted->timeout_ms});
     return HM_OK;
 }
 

@@ -47,7 +47,9 @@ struct hm_change_wait {
     struct hm_name service; /* empty: all services of the host */
     bool asks;              /* an announcement: the report lists the rejected virtual hosts */
     struct hm_addr addr;
-    uint64_t write; /* sequence number of the file write that persists the change */
+    bool is_unready; /* an affected instance is drained or unhealthy */
+    char *warning;   /* owned; NULL: none */
+    uint64_t write;  /* sequence number of the file write that persists the change */
     bool committed;
     uint64_t index;    /* log index of the commit; 0: unknown */
     char refused[256]; /* which virtual hosts the commit rejected, and why */
@@ -104,16 +106,15 @@ static void query_consumers(struct hm_node *node, struct hm_change_wait *wait, s
         hm_outgoing_query(node, HM_CALL_MEMBERS, wait->number, deadline, &request);
 }
 
-void hm_propagation_report_begin(struct hm_node *node, uint64_t token, struct hm_version version,
-                                 const struct hm_name *service, const struct hm_addr *addr,
-                                 uint64_t write, uint32_t timeout_ms)
+void hm_propagation_report_begin(struct hm_node *node, uint64_t token,
+                                 const struct hm_host_change *change, uint64_t write)
 {
     struct hm_propagation_reports *reports = node->propagation_reports;
     const struct hm_origin *origin = hm_incoming_origin(node, token);
     if (!origin) {
         return;
     }
-    if (version.seq == 0) { /* hm_module_publish has failed; any earlier commit would match */
+    if (change->version == 0) { /* hm_module_publish has failed; any earlier commit would match */
         hm_incoming_answer_status(node, token, HM_BAD_ARGUMENT,
                                   "cannot publish the change: the host config is invalid");
         return;
@@ -124,17 +125,19 @@ void hm_propagation_report_begin(struct hm_node *node, uint64_t token, struct hm
                                   CHANGE_WAITS_MAX);
         return;
     }
-    timeout_ms = hm_min(timeout_ms, WAIT_MS);
+    uint32_t timeout_ms = hm_min(change->timeout_ms, WAIT_MS);
     struct hm_change_wait *wait = &HM_APPEND(reports->items, reports->count);
     hm_node_set_busy(node, HM_ROW_propagation_reports, true);
     *wait = (struct hm_change_wait){.number = hm_incoming_new_token(node),
                                     .token = token,
-                                    .version = version,
-                                    .service = *service,
+                                    .version = {node->boot, change->version},
+                                    .service = change->service,
                                     .asks = origin->requested == HM_MSG_announce,
-                                    .addr = *addr,
+                                    .addr = change->addr,
+                                    .is_unready = change->is_unready,
+                                    .warning = hm_copy_text(change->warning),
                                     .write = write,
-                                    .since = node->now,
+                                    .since = node->now - change->waited_ms,
                                     .until = node->now + timeout_ms};
     size_t cursor = 0;
     for (const char *role;
@@ -334,7 +337,20 @@ static void answer_report(struct hm_node *node, struct hm_change_wait *wait)
             "committed, but not yet served by all DNS servers and reverse proxies");
     }
     add_write_status(node, wait, &arena, report);
+    if (wait->is_unready && report->status == HM_OK) {
+        report->status = HM_NOT_READY;
+    }
+    if (wait->warning) {
+        report->reason = hm_node_text(&arena, "%.*s%s%s", HM_TEXT(report->reason),
+                                      report->reason.size ? "; " : "", wait->warning);
+    }
     hm_incoming_answer(node, wait->token, &message);
+}
+
+static void free_wait(const struct hm_change_wait *wait)
+{
+    hm_free(wait->awaited);
+    hm_free(wait->warning);
 }
 
 static void check_reports(struct hm_node *node)
@@ -346,7 +362,7 @@ static void check_reports(struct hm_node *node)
         note_commit(node, wait);
         if (!requested || node->now >= wait->until || is_decided(node, wait)) {
             answer_report(node, wait);
-            hm_free(wait->awaited);
+            free_wait(wait);
             *wait = reports->items[--reports->count];
         }
     }
@@ -365,7 +381,7 @@ static hm_ms reports_deadline(const struct hm_node *node)
 static void free_reports(struct hm_node *node)
 {
     HM_FREE_ALL(node->propagation_reports->items, node->propagation_reports->count, item,
-                hm_free(item->awaited));
+                free_wait(item));
 }
 
 const struct hm_subsystem hm_subsystem_propagation_reports = {

@@ -3,15 +3,13 @@
 #pragma once
 
 #include "core/node/runtime/node_struct.h"
+#include "core/roles/host_calls.h"
 
-/* Responds to `token` with a change report when all consumers serve `version` of this host's
- * config, or at the timeout. `addr` is the address to show to the user. For an announcement, the
- * report lists the virtual hosts that were rejected for `service`, or for any service if
- * `service` is empty. `write` is the sequence number of the file write that persists the change
- * (see hm_data_last_write). The response also waits for that write, or reports why it failed. */
-void hm_propagation_report_begin(struct hm_node *node, uint64_t token, struct hm_version version,
-                                 const struct hm_name *service, const struct hm_addr *addr,
-                                 uint64_t write, uint32_t timeout_ms);
+/* Responds to `token` with a change report when all consumers serve the change, or at the timeout.
+ * `write` is the sequence number of the file write that persists the change (see
+ * hm_data_last_write). The response also waits for that write, or reports why it failed. */
+void hm_propagation_report_begin(struct hm_node *node, uint64_t token,
+                                 const struct hm_host_change *change, uint64_t write);
 /* On a consumer, responds when it serves the requested version, or at the request's timeout. */
 void hm_propagation_report_on_query(struct hm_node *node, const struct hm_request *request);
 /* On the announcing node, handles a consumer's response to a version query. */

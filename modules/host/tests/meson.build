@@ -5,6 +5,7 @@ unit_tests += [
 ]
 
 system_tests += [
+  {'name': 'announce', 'script': files('test_announce.py')},
   {'name': 'checks', 'script': files('test_checks.py')},
 ]
 

@@ -196,6 +196,16 @@ def test_changes():
         assert node.json("names list") == []
 
 
+def test_unhealthy_instance_is_not_ok():
+    with Cluster() as cluster:
+        _, port, _ = start_with_tokens(cluster, roles="control, host, http")
+        api = Api(port, ADMIN)
+        service = {"name": "web", "port": free_ports(1)[0], "tags": ["check=tcp"]}
+        for request in ("/services", service), ("/services/web/undrain",):
+            status, _, report = api.send("POST", *request)
+            assert (status, report["status"]) == (200, "NOT_READY") and "refused" in report["reason"], report
+
+
 def test_changes_are_logged():
     """Who changed what: by the line of the token, which is never logged itself. Others leave no such line."""
     with Cluster() as cluster:

@@ -661,11 +661,12 @@ def test_dev():
             done = expect(0, "announce", "--socket", path, "wiki", port)
             assert f"nothing listens on port {port}. Connections to wiki will fail" in done.stderr, done
             assert ("add --vhost wiki.home.arpa" in done.stdout) == bool(nginx), done
+            assert "to serve it" not in done.stdout, "an upstream can proxy to a service without a virtual host"
             done = expect(0, "announce", "--socket", path, "web", port, "--weight", 2)
             assert "and add: --vhost www.home.arpa" in done.stderr and "add --vhost" not in done.stdout, done
             expect(0, "drain", "--socket", path)
             done = expect(0, "announce", "--socket", path, "web", port, "--vhost", "WWW.home.arpa")
-            assert "web is drained" in done.stderr and "removed virtual hosts" not in done.stderr, done
+            assert "web is drained" in done.stderr and "--vhost" not in done.stderr, done
             expect(3, "services", "--socket", path, "nope")
             expect(0, "events", "--socket", path, said=f"consumers {name} is at 127.0.0.1:")
             assert "net.astray" not in expect(0, "status", "--socket", path, said="status --all").stdout

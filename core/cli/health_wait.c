@@ -1,0 +1,168 @@
+#include "core/cli/health_wait.h"
+
+#include "core/cli/propagation_output.h"
+#include "core/io/interface_addresses.h"
+#include "core/io/socket.h"
+#include "core/machine/port_owner.h"
+#include "core/wire/tags.h"
+
+#include <hivemind/system.h>
+
+#include <poll.h>
+
+#define WAIT_MS_DEFAULT 60000u
+#define POLL_MS         250
+#define CONNECT_MS      1000
+
+void hm_health_wait_check_option(const struct hm_given *given, struct argp_state *state)
+{
+    const char *time = hm_given_option(given, HM_KEY_WAIT_HEALTHY);
+    if (time && *time) {
+        (void)hm_option_duration(state, time, "--wait-healthy");
+    }
+}
+
+static bool accepts_connections(const struct hm_addr *addr)
+{
+    HM_AUTO_CLOSE int fd = hm_socket_connect(addr, SOCK_STREAM);
+    struct pollfd connection = {.fd = fd, .events = POLLOUT};
+    return fd >= 0 && poll(&connection, 1, CONNECT_MS) == 1 && !(connection.revents & POLLERR);
+}
+
+/* An instance of unknown health is served even if its application has never started, so its port is
+ * tested here. A port without a local listener may be forwarded to a container. */
+static bool is_ready(const struct hm_instance_view *instance)
+{
+    if (!instance->passing || instance->health == HM_HEALTH_PASSING) {
+        return instance->passing;
+    }
+    if (hm_route_is_own(&instance->addr)) {
+        HM_LOCAL(hm_buf, ignored);
+        return hm_port_is_open(&instance->addr, &ignored) || accepts_connections(&instance->addr);
+    }
+    bool is_udp =
+        HM_FIND(instance->tags, instance->tags_count, tag, hm_name_is(&tag->name, HM_UDP_TAG));
+    return is_udp || accepts_connections(&instance->addr); /* remote UDP cannot be tested */
+}
+
+static bool is_selected(const struct hm_instance_view *instance,
+                        const struct hm_change_instance *selector)
+{
+    return (selector->port == 0 || instance->addr.port == selector->port) &&
+           (hm_addr_is_none(&selector->address) ||
+            hm_addr_same_ip(&selector->address, &instance->addr));
+}
+
+/* Returns true if all selected instances of this host are ready. Otherwise sets `reason`. */
+static bool are_instances_ready(struct hm_client *client, const struct hm_change_instance *selector,
+                                struct hm_buf *reason)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message reply;
+    const struct hm_instances_reply *list = &reply.instances_reply;
+    const struct hm_message query =
+        HM_MSG(instances_query, .service = selector->service, .own = true);
+    hm_buf_set(reason, hm_bytes_of_text("the service catalog does not list the instance"));
+    if (hm_control_request(&client->control, &query, client->timeout_ms, HM_MSG_instances_reply,
+                           &arena, &reply) != HM_OK ||
+        list->status != HM_OK) {
+        return false;
+    }
+    const struct hm_instance_view *unready =
+        HM_FIND(list->instances, list->instances_count, instance,
+                is_selected(instance, selector) && !is_ready(instance));
+    if (unready) {
+        struct hm_bytes cause =
+            unready->passing ? hm_bytes_of_text("nothing listens on its port") : unready->reason;
+        hm_buf_clear(reason);
+        hm_buf_printf(reason, "%s at %s: %.*s", unready->service.text, HM_ADDR_TEXT(&unready->addr),
+                      HM_TEXT(cause));
+        return false;
+    }
+    return selector->service.size == 0 || HM_FIND(list->instances, list->instances_count, instance,
+                                                  is_selected(instance, selector));
+}
+
+static enum hm_status status_of(const struct hm_message *reply)
+{
+    return (enum hm_status)(reply->kind == HM_MSG_change_report ? reply->change_report.status
+                                                                : reply->answer.status);
+}
+
+/* Returns true if the change was made, so that waiting can still lead to success. */
+static bool is_accepted(const struct hm_message *reply)
+{
+    enum hm_status status = status_of(reply);
+    return status == HM_TIMEOUT ||
+           (reply->kind == HM_MSG_change_report && (status == HM_OK || status == HM_NOT_READY));
+}
+
+static struct hm_change_instance selector_of(const struct hm_message *request,
+                                             const struct hm_message *reply)
+{
+    if (request->kind != HM_MSG_announce) {
+        return request->change_instance;
+    }
+    struct hm_change_instance selector = {.service = request->announce.service,
+                                          .port = request->announce.port};
+    if (reply->kind == HM_MSG_change_report) {
+        selector.address = reply->change_report.addr;
+    }
+    return selector;
+}
+
+/* Polls until `reply` is OK and the instances are ready, or until `deadline`. The request is
+ * repeated to obtain the confirmation of all nodes, but only while the instances are ready, so that
+ * the wait does not undo a drain or withdrawal. Returns the exit code of a failed request. */
+static int await_traffic(struct hm_given *given, const struct hm_message *request, hm_ms deadline,
+                         struct hm_message *reply)
+{
+    HM_LOCAL(hm_buf, reason);
+    const struct hm_change_instance selector = selector_of(request, reply);
+    struct hm_change_report *report = &reply->change_report;
+    bool ready = are_instances_ready(&given->client, &selector, &reason);
+    if (ready && status_of(reply) == HM_OK) {
+        return EXIT_OK;
+    }
+    if (reply->kind == HM_MSG_change_report && report->reason.size) {
+        /* Only the first report lists the dropped settings. */
+        hm_complain("waiting: %.*s", HM_TEXT(report->reason));
+    }
+    while (is_accepted(reply) && !(ready && status_of(reply) == HM_OK) && hm_now_ms() < deadline) {
+        (void)poll(NULL, 0, POLL_MS);
+        ready = are_instances_ready(&given->client, &selector, &reason);
+        int code = ready ? hm_change_send(given, request, reply) : EXIT_OK;
+        if (code != EXIT_OK) {
+            return code;
+        }
+    }
+    if (!ready && status_of(reply) == HM_OK) {
+        report->status = HM_NOT_READY;
+        report->reason = hm_arena_copy(&given->client.arena, hm_buf_view(&reason));
+    }
+    return EXIT_OK;
+}
+
+int hm_health_wait_and_print(struct hm_given *given, const struct hm_message *request,
+                             struct hm_message *reply, const char *subject, const char *what)
+{
+    const char *time = hm_given_option(given, HM_KEY_WAIT_HEALTHY);
+    if (!time || !is_accepted(reply)) {
+        return hm_change_print(given, request, reply, subject, what);
+    }
+    uint32_t wait_ms = WAIT_MS_DEFAULT;
+    if (*time) {
+        (void)hm_read_duration(time, &wait_ms);
+    }
+    int code = await_traffic(given, request, hm_now_ms() + wait_ms, reply);
+    if (code == EXIT_OK) {
+        code = hm_change_print(given, request, reply, subject, what);
+    }
+    if (code == EXIT_OK && status_of(reply) != HM_OK) {
+        hm_complain("--wait-healthy timed out after %g s. The change remains in effect; run "
+                    "`hivemind services` to see the current health",
+                    wait_ms / 1000.0);
+        return EXIT_FAILED;
+    }
+    return code;
+}

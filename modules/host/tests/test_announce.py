@@ -1,0 +1,99 @@
+"""Tests that announce and undrain report the health of the instance and the settings that it loses."""
+
+import contextlib
+import json
+import shlex
+import socket
+import subprocess
+
+from cluster import HIVEMIND, Cluster, free_ports, main, until
+from test_checks import NAME, serve_plain
+
+
+@contextlib.contextmanager
+def single_node():
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
+        until("the node is healthy", node.is_healthy)
+        yield node
+
+
+def expect_report(node, command, status, warning="", code=0):
+    done = node.ask(command, "--format", "json")
+    assert done.returncode == code and json.loads(done.stdout)["status"] == status and warning in done.stderr, done
+
+
+def test_status_follows_the_first_check():
+    with single_node() as node:
+        announce = f"announce web {serve_plain()} --vhost {NAME}"
+        expect_report(node, f"{announce} --check /missing", "NOT_READY", "HTTP status 421")
+        expect_report(node, "undrain web", "NOT_READY", "HTTP status 421")
+        expect_report(node, f"{announce} --check /health", "OK")
+        assert node.json("services", "web")[0]["served"]
+        # The second check inherits the health `passing`, but has never passed.
+        expect_report(node, f"{announce} --check /health --check /missing", "NOT_READY", "HTTP status 421")
+        expect_report(node, "drain web", "OK")
+        expect_report(node, f"{announce} --check /health", "NOT_READY", "web is drained")
+        expect_report(node, "undrain web", "OK")
+        expect_report(node, "announce job 9 --tag check=told", "NOT_READY", "has not passed")
+        with socket.create_server(("127.0.0.1", 0)) as unresponsive:
+            expect_report(node, f"announce slow {unresponsive.getsockname()[1]} --check /", "NOT_READY", "timed out")
+
+
+def test_wait_healthy():
+    with single_node() as node:
+        port, = free_ports(1)
+        assert node.ask("announce web 80 --wait-healthy=soon").returncode == 2
+        assert node.ask("undrain --wait-healthy=soon").returncode == 2
+        expect_report(node, f"announce plain {port} --wait-healthy=300ms", "NOT_READY", "nothing listens", code=1)
+        expect_report(node, "undrain plain --wait-healthy=300ms", "NOT_READY", "nothing listens", code=1)
+        announce = f"announce web {port} --check tcp --wait-healthy"
+        expect_report(node, f"{announce}=300ms", "NOT_READY", "refused", code=1)
+        with subprocess.Popen([HIVEMIND, *announce.split(), "--socket", node.socket], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE) as waiting:
+            assert "waiting: " in waiting.stderr.readline()
+            with socket.create_server(("127.0.0.1", port)):
+                assert waiting.wait() == 0, waiting.stderr.read()
+                assert node.json("services", "web")[0]["served"]
+                expect_report(node, "drain", "OK")
+                expect_report(node, f"{announce}=300ms", "NOT_READY", "web is drained", code=1)
+                expect_report(node, "undrain --wait-healthy", "OK")
+
+
+def test_dropped_settings():
+    with single_node() as node:
+        def dropped_by(options):
+            done = node.ask("announce", "shop", 8080, *shlex.split(options), "--format", "json")
+            assert done.returncode == 0, done
+            return done.stderr.partition("and add: ")[2].strip()
+
+        settings = ("--vhost a.example --redirect b.example --internal --allow-from 192.0.2.0/24 --route /api=api "
+                    "--sticky=srv --backend-https --tag check=none --tag 'a $b' --weight 3 --ttl 600s")
+        assert dropped_by(settings) == "" and dropped_by(settings) == ""
+        assert shlex.split(dropped_by("")) == shlex.split(settings)
+        dropped_by(settings)
+        replaced = "--vhost a.example --vhost b.example --public --route /api=v2 --sticky=id --check none --weight 1 --ttl 1h"
+        assert dropped_by(replaced) == "--backend-https --tag 'a $b'"
+        dropped_by(" ".join(f"--vhost {'x' * 60}.n{i}.example" for i in range(64)))
+        assert dropped_by("").endswith(" more)")
+        assert dropped_by("--udp") == "" and dropped_by("") == "--udp"
+
+
+def test_host_with_the_token_of_another_role():
+    """The services of such a node are served, so its status must not claim that the role is waiting."""
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
+        until("the control node is healthy", control.is_healthy)
+        host = cluster.add("h1", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\ntoken_file: {cluster.nginx_token}\n"
+                                                   "services: [{name: web, port: 9}]\n").start()
+        until("the service is listed", lambda: control.json("services", "web"))
+        until("the host is healthy", host.is_healthy)
+        assert "hivemind allow h1 host" in host.json("status")["summary"]
+        assert control.ask("allow", "h1", "host").returncode == 0
+        until("the advice disappears", lambda: host.json("status")["summary"] == "healthy")
+        assert control.json("services", "web")
+
+
+if __name__ == "__main__":
+    main()
