@@ -309,7 +309,7 @@ static void check_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         is_reached && quorum ? ""
         : !doctor->has_control && doctor->status.status != HM_OK
             ? ". If the cluster was restored at another address, add that address to `join` on "
-              "this node and restart it. If it was restored without its node.key, run `hivemind "
+              "this node and restart it. If the cluster was restored with new keys, run `hivemind "
               "join TOKEN` on this machine"
         : !doctor->has_control ? ". Run `hivemind doctor` on another control node to check the "
                                  "quorum and see how to replace this node"
