@@ -29,7 +29,8 @@ if nginx_module
      'is_parallel': false},
     # Tests the packages that `./build.sh deb` has made.
     {'name': 'packages', 'script': files('test_packages.py'), 'suite': 'plain', 'timeout': 400, 'is_parallel': false,
-     'priority': -1, 'args': ['test_life_of_a_package', 'test_removal_never_breaks_nginx', 'test_tarball']},
+     'priority': -1, 'args': ['test_life_of_a_package', 'test_removal_never_breaks_nginx', 'test_tarball',
+     'test_development_package_depends_on_included_headers']},
     {'name': 'packages_full', 'script': files('test_packages.py'), 'suite': 'plain_full', 'timeout': 2400,
      'is_parallel': false, 'priority': -1, 'args': ['test_new_release', 'test_install_tutorial']},
     {'name': 'recipes_full', 'script': files('test_recipes.py'), 'suite': 'plain_full', 'timeout': 2400,

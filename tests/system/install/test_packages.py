@@ -103,6 +103,18 @@ def with_version(host, name):
     return f"/root/{name}-next.deb"
 
 
+def test_development_package_depends_on_included_headers():
+    """The package of every header that an installed header includes is a dependency of libhivemind-dev."""
+    def output(*command):
+        return subprocess.run(command, capture_output=True, text=True, check=True).stdout
+
+    dependencies = {"libc6-dev", *re.findall(r"[\w.+-]+", output("dpkg-deb", "-f", package("libhivemind-dev"), "Depends"))}
+    text = "".join(header.read_text() for header in (ROOT / "core" / "include" / "hivemind").glob("*.h"))
+    paths = {f"/usr/include/{name}" for name in re.findall(r"#include <(?!hivemind/)(.*)>", text)}
+    owners = {line.split(":")[0] for line in output("dpkg-query", "-S", *filter(os.path.exists, paths)).splitlines()}
+    assert owners <= dependencies, owners - dependencies
+
+
 def test_install_tutorial():
     with Recipe("install") as recipe, machine.Machine("one", "10.9.0.1") as one:
         for name in "hivemind", "libnginx-mod-http-hivemind":
