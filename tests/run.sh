@@ -181,11 +181,12 @@ beside() {
     { trap - INT && renice -n 5 "$BASHPID" >/dev/null && "$@"; } & # Ctrl-C also stops the command
 }
 
-# Prepares the installation tests: builds the packages, and fetches Debian for the test machines. The tests report any
-# problem with these machines.
+# Prepares the installation tests: builds the packages and the previous release, and fetches Debian for the test
+# machines. The tests report any problem with that release or these machines.
 shipped_build() {
     step "build gcc with all tests" ./build.sh build tests
     tests/python.sh tests/system/machine.py prepare >"$logs/machine.log" 2>&1
+    tests/python.sh tests/system/previous_release.py >"$logs/previous-release.log" 2>&1
 }
 
 # rest PID: starts after that process has exited.

@@ -82,16 +82,16 @@ def free_ports(count):
     return ports
 
 
-def hivemind(*arguments, env=None, timeout=30):
+def hivemind(*arguments, env=None, timeout=30, program=None):
     """Runs a command of the program to its end and returns the finished process."""
-    return subprocess.run([str(HIVEMIND), *map(str, arguments)], env={**ENVIRONMENT, **(env or {})},
+    return subprocess.run([str(program or HIVEMIND), *map(str, arguments)], env={**ENVIRONMENT, **(env or {})},
                           capture_output=True, text=True, timeout=timeout, stdin=subprocess.DEVNULL,
                           check=False)
 
 
-def generate_keys(key):
+def generate_keys(key, program=None):
     """Writes a new cluster key to the path `key`, and root.key and the tokens of `keygen --cluster` next to it."""
-    done = hivemind("keygen", "--cluster", key.parent)
+    done = hivemind("keygen", "--cluster", key.parent, program=program)
     assert done.returncode == 0, done.stderr
     (key.parent / "cluster.key").rename(key)
 
@@ -105,9 +105,9 @@ def shared_keys():
     return directory
 
 
-def write_token(file, root, *options, env=None):
+def write_token(file, root, *options, env=None, program=None):
     """Signs an offline token with the root key in the file `root`, and writes the token to `file`. Returns `file`."""
-    done = hivemind("token", "create", "--root", root, *options, env=env)
+    done = hivemind("token", "create", "--root", root, *options, env=env, program=program)
     assert done.returncode == 0, done.stderr
     file.touch(mode=0o600)
     file.write_text(done.stdout)
@@ -127,7 +127,7 @@ class Node:
         self.file = self.dir / "node.yaml"
         self.data = data or cluster.dir / f"{name}.data"
         self.inside = []  # a command to run the node with, such as `ip netns exec NAME`
-        self.program = HIVEMIND  # replaced by tests that run another release
+        self.program = cluster.program  # replaced by tests that run another release
         self.socket = cluster.dir / f"{name}.sock"
         self.log = cluster.dir / f"{name}.log"
         self.process = None
@@ -156,7 +156,7 @@ class Node:
             if "control" in roles:
                 setting.write_text(f"control: {{root_key: {root}}}\n")
             else:
-                write_token(self.token, root, "--name", name[1], "--roles", ",".join(roles))
+                write_token(self.token, root, "--name", name[1], "--roles", ",".join(roles), program=self.program)
                 setting.write_text(f"token_file: {self.token}\n")
 
     def start(self, env=None):
@@ -189,7 +189,7 @@ class Node:
         return self.log.exists() and text in self.log.read_text()
 
     def ask(self, command, *arguments):
-        return hivemind(*command.split(), "--socket", self.socket, *arguments)
+        return hivemind(*command.split(), "--socket", self.socket, *arguments, program=self.program)
 
     def json(self, command, *arguments):
         """The output of a command, parsed; None if it printed nothing."""
@@ -217,13 +217,14 @@ class Cluster:
     """The nodes of a test, for a `with` statement. At its end the nodes are killed and their files removed.
     After a failure their logs are printed before that."""
 
-    def __init__(self):
+    def __init__(self, program=None):
+        self.program = program or HIVEMIND  # generates the keys, and is the program of each new node
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="hm-test-"))
         self.key = self.dir / "key"
         self.nodes = {}
         self.root = self.dir / "root.key"
         self.nginx_token = self.dir / "nginx.token"
-        generate_keys(self.key)
+        generate_keys(self.key, program)
         self.key_id = hashlib.blake2b(bytes.fromhex(self.key.read_text()[:64]), digest_size=32).digest()[3::-1].hex()
 
     def token(self, name, roles, *options):

@@ -16,6 +16,8 @@ system_tests += [
 
 if nginx_module
   system_tests += [
+    # The timeout includes the first build of the previous release.
+    {'name': 'rolling_upgrade', 'script': files('test_rolling_upgrade.py'), 'suite': 'plain', 'timeout': 600, 'priority': 1},
     # Takes five minutes; `test_soak.py SEED` repeats the same faults.
     {'name': 'soak_full', 'script': files('test_soak.py'), 'suite': 'plain_full', 'timeout': 2400,
      'is_parallel': false},
