@@ -22,6 +22,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The root keys that rotations have replaced. The daily backup writes this file. */
+#define PREVIOUS_ROOT_KEYS_FILE "previous-root.keys"
+
 enum { KEY_CHECK = 0x500, KEY_OTHER_KEY, KEY_REPLACE };
 
 static const struct argp_option options[] = {
@@ -32,23 +35,34 @@ static const struct argp_option options[] = {
      "Check whether the backup can be restored, without changing anything"},
     {"other-key", KEY_OTHER_KEY, NULL, 0,
      "Allow a cluster key that differs from the backup's key, to create a copy that is isolated "
-     "from the original cluster"},
+     "from the original cluster, or to restore a backup from before a key rotation"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
     {0},
 };
 
 /* ---- keys ---- */
 
-bool hm_restore_find_root_key(const char *directory, const struct hm_key *key,
-                              struct hm_root_key *out)
+/* Searches a file that has one root key on each line for a root key of `key`. */
+static bool search_root_keys(const char *directory, const char *file, const struct hm_key *key,
+                             struct hm_root_key *out)
 {
     HM_LOCAL(hm_buf, text);
     const struct hm_roots roots = hm_roots_of(key);
-    bool found = hm_text_read_in(directory, HM_NODE_ROOT_KEY_FILE, &text) &&
-                 hm_root_key_parse(hm_buf_view(&text), out) == HM_OK &&
-                 hm_roots_include(&roots, out);
+    bool found = false;
+    if (hm_text_read_in(directory, file, &text)) {
+        struct hm_bytes line;
+        for (struct hm_bytes rest = hm_buf_view(&text); !found && hm_text_line(&rest, &line);) {
+            found = hm_root_key_parse(line, out) == HM_OK && hm_roots_include(&roots, out);
+        }
+    }
     hm_wipe(text.data, text.size);
     return found;
+}
+
+bool hm_restore_find_root_key(const char *directory, const struct hm_key *key,
+                              struct hm_root_key *out)
+{
+    return search_root_keys(directory, HM_NODE_ROOT_KEY_FILE, key, out);
 }
 
 bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
@@ -57,7 +71,9 @@ bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
     HM_LOCAL(hm_buf, directory);
     const char *slash = strrchr(file, '/');
     hm_buf_printf(&directory, "%.*s.", slash ? (int)(slash + 1 - file) : 0, file);
-    return strcmp(file, "-") != 0 && hm_restore_find_root_key(hm_buf_text(&directory), key, out);
+    return strcmp(file, "-") != 0 &&
+           (hm_restore_find_root_key(hm_buf_text(&directory), key, out) ||
+            search_root_keys(hm_buf_text(&directory), PREVIOUS_ROOT_KEYS_FILE, key, out));
 }
 
 bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed)
@@ -193,7 +209,9 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
             error,
             "cannot restore without the root key of cluster key %08x: copy " HM_NODE_ROOT_KEY_FILE
             " from a control node or the daily backup to the directory of the backup "
-            "file. If no copy is left, every machine needs new keys: see `hivemind help "
+            "file. For a backup from before a key rotation, copy " PREVIOUS_ROOT_KEYS_FILE
+            " from the daily backup. If no copy is left, every machine needs new keys: see "
+            "`hivemind help "
             "restore`",
             restore->config.key_id);
         status = HM_NOT_FOUND;
@@ -536,7 +554,8 @@ const struct hm_command hm_command_control_restore = {
            "directory must not contain control data unless you use --replace. When the node "
            "starts, it is the only voter, in a new epoch. The other nodes reconnect to it or join "
            "as new members. The restore needs the root key: from control.root_key, or from the "
-           "file root.key next to FILE or in the data directory.\vEverything that was committed "
+           "file root.key next to FILE or in the data directory, or from " PREVIOUS_ROOT_KEYS_FILE
+           " next to FILE.\vEverything that was committed "
            "after the backup is lost. If a control node still "
            "has its data, start that node instead and use `hivemind control recover`.",
     .alone = true,

@@ -30,7 +30,7 @@ struct hm_restore_target {
 bool hm_restore_find_root_key(const char *directory, const struct hm_key *key,
                               struct hm_root_key *out);
 /* Like hm_restore_find_root_key, for the directory of a backup file, where the daily backup
- * stores the root key. */
+ * stores the root key. Also searches the root keys from before a key rotation. */
 bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
                                      struct hm_root_key *out);
 /* Returns true if the node key with this seed is revoked in the backup. */

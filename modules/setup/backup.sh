@@ -1,8 +1,8 @@
 #!/bin/sh
 # backup save: the daily backup that hivemind-backup.service runs on control nodes. It writes to /var/backups/hivemind
-# the control plane (control.backup, and a file for each weekday), the root key (root.key), the rows of all datasets
-# (store/), and the packages for a new machine. It also copies everything to $COPY_TO: a directory, or HOST:DIRECTORY
-# over ssh.
+# the control plane (control.backup, and a file for each weekday), the root keys (root.key, previous-root.keys), the rows
+# of all datasets (store/), and the packages for a new machine. It also copies everything to $COPY_TO: a directory, or
+# HOST:DIRECTORY over ssh.
 # backup now: the same for `hivemind backup`. Reads COPY_TO from the service's environment file, and reports success.
 # backup rows DIR: the last step of a restore from DIR. Recreates the datasets that have lost all their nodes, and
 # imports their rows. Backups start only after this step, because earlier backups would lack these rows.
@@ -51,11 +51,21 @@ save_control() {
     ln -f "$here/control.backup" "$here/control-$(date +%u).backup"
 }
 
+# After a key rotation, earlier backups still need the replaced root key. No key is ever deleted, because the operator may
+# have archived backups that this script does not know.
+retain_replaced_key() {
+    if [ ! -e "$here/root.key" ] || cmp -s "$here/root.key" "$here/key.new"; then return 0; fi
+    previous=$here/previous-root.keys
+    { touch "$previous" && sort -u "$previous" "$here/root.key" >"$previous.new" && sync "$previous.new" && mv "$previous.new" "$previous"; } ||
+        fail "backup failed: cannot save the previous root key in $previous. Check the free space of that disk"
+}
+
 # A restore needs the root key. /var/lib/hivemind/NAME is the data directory, or a link to it.
 save_key() {
     key=/var/lib/hivemind/$(about "$here/control.backup" | tail -n 1)/root.key
     dd if="$key" iflag=nofollow,nonblock bs=100 count=1 2>/dev/null | grep -xE 'root:[0-9a-f]{64}' >"$here/key.new" ||
         { rm "$here/key.new" && echo "Warning: cannot read $key, so it is not in the backup. A restore needs a copy of the root key, such as the file of control.root_key" && return; }
+    retain_replaced_key
     mv "$here/key.new" "$here/root.key"
 }
 

@@ -148,7 +148,8 @@ static int read_key(struct init *init, const char *file, const char *backup)
         hm_complain("%s", hm_buf_text(&error));
     } else if (status == HM_OK && wanted && hm_key_id(&init->key) != wanted) {
         hm_complain("cannot restore: %s contains cluster key %08x, but the backup %s requires key "
-                    "%08x. Specify the correct key with `--key KEYFILE`",
+                    "%08x. Specify the correct key with `--key KEYFILE`. If the keys were rotated "
+                    "after the backup, see `hivemind help restore`",
                     file ? file : HM_SETUP_KEY, hm_key_id(&init->key), backup, wanted);
         status = HM_DENIED;
     }

@@ -87,7 +87,7 @@ enum hm_status hm_restore_may(const struct hm_backup_check *check,
         hm_buf_printf(error,
                       "the backup is from a cluster with key %08x, but node %s has key %08x, so "
                       "the cluster's nodes could not communicate with it. Use the original key, or "
-                      "use --other-key to restore into a separate cluster",
+                      "use --other-key to restore into a separate cluster or after a key rotation",
                       head->key, config->self.name.text, config->key_id);
         return HM_DENIED;
     }

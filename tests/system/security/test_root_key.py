@@ -10,6 +10,7 @@ import textwrap
 
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
 from paths import ROOT
+from rights import needs
 from secure import done, is_served, set_roles, voters
 from test_recovery import Asker
 
@@ -161,6 +162,61 @@ def run_commands(node, script):
     if restarts:
         node.stop()
         until(f"{node.name} is back", node.start().is_healthy, 60)
+
+
+def run_daily_backup(node, destination):
+    """Runs the backup job with a private /var, in which the job finds the node's data directory."""
+    (node.dir / "var" / "lib" / "hivemind").mkdir(parents=True, exist_ok=True)
+    script = (f"mount --bind {node.dir}/var /var; mount --bind {node.data.parent} /var/lib/hivemind; "
+              f"mount -t tmpfs none /srv; mkdir /srv/packages; "
+              f"mount -t tmpfs none /run; mkdir /run/hivemind; ln -s {node.socket} /run/hivemind; "
+              f"exec sh {ROOT}/modules/setup/backup.sh save")
+    environment = {**ENVIRONMENT, "COPY_TO": str(destination), "PATH": f"{HIVEMIND.parent}:{ENVIRONMENT['PATH']}"}
+    result = subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=environment, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result
+    return node.dir / "var" / "backups" / "hivemind"
+
+
+def rotate_keys(control, host):
+    rotation = read_commands("rotate-cluster-key.md")
+    run_commands(control, next(rotation))
+    (host.dir / "new-keys").mkdir()
+    shutil.copy(control.dir / "new-keys" / "cluster.key", host.dir / "new-keys")
+    for _ in range(3):
+        script = next(rotation)
+        run_commands(control, script)
+        run_commands(host, script)
+
+
+def test_backups_from_before_key_rotations():
+    needs("mounts")
+    with Machines() as cluster:
+        control = cluster.init()
+        host = cluster.join("h1", "host", control)
+        destination = cluster.make_directory("nas")
+        cluster_keys = {}
+        for name in "first.backup", "second.backup":
+            backups = run_daily_backup(control, destination)
+            shutil.copy(backups / "control.backup", backups / name)  # stands for the file of an earlier weekday
+            cluster_keys[name] = control.key.read_text()
+            rotate_keys(control, host)
+        run_daily_backup(control, destination)
+        copy, = destination.iterdir()
+
+        def restore(name, *options):
+            control.kill()
+            shutil.rmtree(control.data)
+            result = hivemind("control", "restore", copy / name, "-c", control.file, "--yes", *options)
+            assert result.returncode == 0, result
+            until("the restored node runs", control.start().is_healthy)
+            assert has_root_key(control)
+
+        restore("first.backup", "--other-key")
+        until("the host follows a node with the new keys", lambda: host.facts()["epoch"] == control.facts()["epoch"], 60)
+        for name, cluster_key in cluster_keys.items():
+            control.key.write_text(cluster_key)
+            restore(name)
+        assert (copy / "previous-root.keys").stat().st_mode & 0o077 == 0
 
 
 def test_compromised_control_node():
