@@ -226,9 +226,8 @@ uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint)
  * failures disqualify it, so that one broken page does not end all sessions. If no endpoint has
  * the cookie's address, a passing endpoint with the same host and port is used. An endpoint that
  * is failing, braked or not yet checked is chosen only as a `last_resort`. */
-static bool choose_by_cookie(struct choice *choice, bool last_resort)
+static bool choose_by_cookie(struct choice *choice, uint64_t cookie, bool last_resort)
 {
-    uint64_t cookie = choice->target->cookie;
     struct hm_table_endpoint endpoint;
     bool found = false, is_exact = false;
     choice->worst = BROKE;
@@ -245,6 +244,16 @@ static bool choose_by_cookie(struct choice *choice, bool last_resort)
     }
     choice->worst = ALIVE;
     return found;
+}
+
+static inline bool choose_by_cookies(struct choice *choice, bool last_resort)
+{
+    for (size_t i = 0; i < choice->target->cookie_count; i++) {
+        if (choose_by_cookie(choice, choice->target->cookies[i], last_resort)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Probes a passing endpoint whose last failure occurred after connecting. That failure may have
@@ -284,10 +293,10 @@ static bool choose_endpoint(struct choice *choice)
     choice->worst = ALIVE;
     choice->others = false;
     bool is_routed = choice->target->router.counts;
-    if ((choice->target->cookie && choose_by_cookie(choice, false)) || choose_answered(choice) ||
+    if (choose_by_cookies(choice, false) || choose_answered(choice) ||
         (is_routed ? choose_by_score(choice, HM_TABLE_PASSING) : choose_by_draws(choice)) ||
         choose_in_turn(choice, HM_TABLE_PASSING) || choose_before_suspects(choice) ||
-        (choice->target->cookie && choose_by_cookie(choice, true)) ||
+        choose_by_cookies(choice, true) ||
         (is_routed && choose_by_score(choice, HM_TABLE_SUSPECT)) ||
         choose_in_turn(choice, HM_TABLE_SUSPECT)) {
         choice->others = has_others(choice);
@@ -370,8 +379,9 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
 {
     struct hm_table_reading reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
-        bool there = find_service(&reading, choice) &&
-                     (first_of(&choice->service, HM_TABLE_DRAINING) > 0 || choice->target->cookie);
+        bool there =
+            find_service(&reading, choice) &&
+            (first_of(&choice->service, HM_TABLE_DRAINING) > 0 || choice->target->cookie_count);
         bool found = false;
         if (there) {
             struct hm_table_endpoint any;
@@ -443,7 +453,7 @@ bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *t
 {
     const struct hm_balance_tries none = {0};
     struct choice choice = {.balance = balance, .target = &target, .tries = &none, .now = now};
-    target.cookie = 0;
+    target.cookie_count = 0;
     return find_choice(table, &choice) == HM_OK && choice.endpoint.state == HM_TABLE_PASSING;
 }
 

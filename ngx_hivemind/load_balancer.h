@@ -21,6 +21,7 @@
 #include "ngx_hivemind/table.h"
 
 #define HM_BALANCE_TRIES           3u
+#define HM_BALANCE_COOKIES_MAX     8u
 #define HM_BALANCE_CELLS           4096u
 #define HM_BALANCE_PROBE_MS        1000u
 #define HM_BALANCE_TEST_MS         200u
@@ -66,7 +67,9 @@ struct hm_balance_target {
     uint32_t max_fails; /* failures after which an endpoint is marked down; 0: never */
     hm_ms fail_timeout; /* how long an endpoint stays marked down before one request retries it */
     hm_ms wait_ms;      /* how long requests wait after the last endpoint is lost */
-    uint64_t cookie;    /* hm_balance_cookie of the sticky endpoint; 0: none */
+    /* The hm_balance_cookie values that the client sent, in order of preference. */
+    uint64_t cookies[HM_BALANCE_COOKIES_MAX];
+    size_t cookie_count;
     struct hm_router router;
 };
 

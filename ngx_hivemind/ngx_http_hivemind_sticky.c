@@ -28,22 +28,42 @@ bool ngx_http_hivemind_make_cookie(struct hm_bytes setting, const struct hm_name
     return true;
 }
 
-uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r, ngx_int_t header_index,
-                                       const struct ngx_http_hivemind_cookie *cookie)
+/* Parses `pair` if it consists of `name`, an equals sign and a valid value. */
+static bool parse_cookie(struct hm_bytes pair, struct hm_bytes name, uint64_t *value)
 {
-    const ngx_http_variable_value_t *value = ngx_http_get_indexed_variable(r, header_index);
-    size_t size = strlen(cookie->name), all = value && !value->not_found ? value->len : 0;
-    for (size_t at = 0; at + size + DIGITS < all; at++) {
-        const u_char *name = value->data + at;
-        char digits[DIGITS + 1] = "";
-        if ((at == 0 || name[-1] == ' ' || name[-1] == ';') && name[size] == '=' &&
-            memcmp(name, cookie->name, size) == 0 &&
-            strspn(memcpy(digits, name + size + 1, DIGITS), "0123456789abcdef") == DIGITS &&
-            (at + size + 1 + DIGITS == all || name[size + 1 + DIGITS] == ';')) {
-            return strtoull(digits, NULL, 16);
-        }
+    char digits[DIGITS + 1] = "";
+    if (pair.size != name.size + 1 + DIGITS || !hm_bytes_begin(pair, name) ||
+        pair.data[name.size] != '=') {
+        return false;
     }
-    return 0;
+    memcpy(digits, pair.data + name.size + 1, DIGITS);
+    if (strspn(digits, "0123456789abcdef") != DIGITS) {
+        return false;
+    }
+    *value = strtoull(digits, NULL, 16);
+    return true;
+}
+
+size_t ngx_http_hivemind_read_cookies(ngx_http_request_t *r, ngx_int_t header_index,
+                                      const struct ngx_http_hivemind_cookie *cookie,
+                                      uint64_t *values, size_t count_max)
+{
+    const ngx_http_variable_value_t *header = ngx_http_get_indexed_variable(r, header_index);
+    struct hm_bytes name = hm_bytes_of_text(cookie->name);
+    size_t end = header && !header->not_found ? header->len : 0;
+    size_t count = 0;
+    while (end > 0 && count < count_max) {
+        size_t start = end;
+        while (start > 0 && header->data[start - 1] != ' ' && header->data[start - 1] != ';') {
+            start--;
+        }
+        if (parse_cookie((struct hm_bytes){header->data + start, end - start}, name,
+                         &values[count])) {
+            count++;
+        }
+        end = start > 0 ? start - 1 : 0;
+    }
+    return count;
 }
 
 /* Returns true if a browser would send a cookie with this path in the request. Otherwise the

@@ -20,11 +20,13 @@ struct ngx_http_hivemind_cookie {
 bool ngx_http_hivemind_make_cookie(struct hm_bytes setting, const struct hm_name *service,
                                    bool has_path_route, struct ngx_http_hivemind_cookie *out);
 
-/* Returns the value of the request's sticky cookie, or 0. Skips cookies with the same name but
- * another format, which a parent domain may have set. `header_index` is the index of the variable
- * $http_cookie. */
-uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r, ngx_int_t header_index,
-                                       const struct ngx_http_hivemind_cookie *cookie);
+/* Stores the values of up to `count_max` sticky cookies of the request, and returns their number. A
+ * client has several cookies after `domain` or `path` has changed. Browsers send newer cookies
+ * later, so the values are in reverse order. Skips cookies with the same name but another format,
+ * which a parent domain may have set. `header_index` is the index of the variable $http_cookie. */
+size_t ngx_http_hivemind_read_cookies(ngx_http_request_t *r, ngx_int_t header_index,
+                                      const struct ngx_http_hivemind_cookie *cookie,
+                                      uint64_t *values, size_t count_max);
 
 /* Adds a Set-Cookie header to the response and returns it; set its `hash` to 0 to cancel it.
  * Returns NULL if the request is outside the cookie's path, or if out of memory. */

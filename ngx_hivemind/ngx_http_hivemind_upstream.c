@@ -211,8 +211,10 @@ static ngx_int_t apply_service_settings(struct request *request, bool *is_sticky
     }
     *is_sticky =
         ngx_http_hivemind_make_cookie(sticky, &peer->target.service, peer->has_path_route, cookie);
-    peer->target.cookie =
-        *is_sticky ? ngx_http_hivemind_read_cookie(r, request->conf->cookie_header, cookie) : 0;
+    peer->target.cookie_count =
+        *is_sticky ? ngx_http_hivemind_read_cookies(r, request->conf->cookie_header, cookie,
+                                                    peer->target.cookies, HM_BALANCE_COOKIES_MAX)
+                   : 0;
     return NGX_OK;
 }
 
@@ -243,7 +245,8 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
         return NGX_BUSY;
     }
     uint64_t value = is_sticky ? hm_balance_cookie(&endpoint) : 0;
-    if (value != peer->target.cookie) {
+    if (is_sticky &&
+        !HM_FIND(peer->target.cookies, peer->target.cookie_count, sent, *sent == value)) {
         request->set_cookie = ngx_http_hivemind_write_cookie(request->r, &cookie, value);
     }
     /* Do not log failed probes of down endpoints while requests are waiting. */

@@ -85,6 +85,18 @@ def test_cookie(nginx, ports):
     until("no cookie comes from the cache", lambda: not Visitor(nginx, "/cached").told)
 
 
+def test_duplicate_cookies(nginx, ports):
+    feed(nginx, ports)
+    cookies = {visitor.home: visitor.cookie for visitor in crowd(nginx, ports)}
+    old, new = cookies[ports[0]], cookies[ports[1]]
+    for state, headers in (None, [[old, new], [new, old], [old] * 20 + [new]]), ("failing", [[old, new], [new, old]]), \
+            ("passing", [[old, new]]):
+        feed(nginx, ports, state)
+        for header in headers:
+            visitor = Visitor(nginx, cookie="; ".join(header))
+            expect((visitor.home, visitor.told), (ports[1], None), f"{state}: {header}")
+
+
 def test_other_requests(nginx, ports):
     """A subrequest, one without headers, and other protocols than HTTP: each has ended the worker."""
     feed(nginx, ports)
@@ -216,7 +228,7 @@ def main():
     ports = [start_backend() for _ in range(3)]
     with running() as nginx:
         for test, *more in (test_cookie, ports), (test_states, ports), (test_failures,), (test_addresses,), (test_fault_scenarios, ports), \
-                (test_other_requests, ports):
+                (test_duplicate_cookies, ports), (test_other_requests, ports):
             test(nginx, *more)
             print("ok", test.__name__[5:], flush=True)
 

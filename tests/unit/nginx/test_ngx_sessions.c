@@ -48,7 +48,8 @@ TEST(no_cookie_selects_a_failing_backend, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_balance_tries tries = {0};
-    fixture->target.cookie = hm_balance_cookie(&fixture->endpoint);
+    fixture->target.cookie_count = 1;
+    fixture->target.cookies[0] = hm_balance_cookie(&fixture->endpoint);
     assert_false(
         hm_balance_has_more(&fixture->balance, &fixture->table, &fixture->target, &tries, 1));
 }
