@@ -1,6 +1,6 @@
 # The code that does not depend on nginx, and has its own unit tests.
 ngx_table_lib = static_library('hm_ngx_table',
-  'load_balancer.c', 'endpoint_counts.c', 'forwarded_headers.c', 'route_builder.c', 'known_failures.c', 'table_json.c', 'table_route.c', 'router_scores.c', 'site_rules.c', 'table.c', 'table_file_format.c',
+  'load_balancer.c', 'endpoint_counts.c', 'forwarded_headers.c', 'route_builder.c', 'known_failures.c', 'table_json.c', 'table_route.c', 'request_path.c', 'router_scores.c', 'site_rules.c', 'table.c', 'table_file_format.c',
   'table_writer.c',
   dependencies: node)
 ngx_table = declare_dependency(link_with: ngx_table_lib, dependencies: node)

@@ -122,6 +122,85 @@ static bool admits_client(ngx_http_request_t *r, const struct hm_site *site)
     return admitted;
 }
 
+/* Returns true if the target of one of the site's routes allows the client. The table has no
+ * allowlist for a service without instances. A request that nginx routes to that service is checked
+ * when an instance appears; any other request would bypass the allowlist. */
+static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site,
+                            const struct hm_name *service)
+{
+    const struct hm_site *target = ngx_http_hivemind_find_service(service);
+    if (target->status != HM_NOT_FOUND) {
+        return admits_client(r, target);
+    }
+    struct hm_name selected;
+    if (hm_site_route_path(site, (struct hm_bytes){r->uri.data, r->uri.len}, &selected) &&
+        hm_name_equal_nocase(&selected, service)) {
+        return true;
+    }
+    ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                  "hivemind: access denied: the path may belong to a route to service \"%s\", "
+                  "whose IP allowlist is unknown because the service has no instance. Announce the "
+                  "service, or remove the route",
+                  service->text);
+    return false;
+}
+
+/* Returns NGX_OK if the site's routes allow every interpretation of a path, or an HTTP status. */
+static ngx_int_t check_path(ngx_http_request_t *r, const struct hm_site *site, struct hm_bytes text)
+{
+    uint8_t *buffer = ngx_pnalloc(r->pool, text.size + 1);
+    if (buffer == NULL) {
+        return NGX_HTTP_INTERNAL_SERVER_ERROR;
+    }
+    struct hm_request_path path = hm_request_path_parse(text, buffer);
+    if (path.has_dot_segment) {
+        ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
+                      "hivemind: invalid path: \"%*s\" has routes, so a path cannot contain the "
+                      "segments \".\" and \"..\"",
+                      site->name_size, site->name);
+        return NGX_HTTP_BAD_REQUEST;
+    }
+    struct hm_name service;
+    for (size_t cursor = 0; hm_site_next_possible_route(site, &path, &cursor, &service);) {
+        if (!admits_by_route(r, site, &service)) {
+            return NGX_HTTP_FORBIDDEN;
+        }
+    }
+    return NGX_OK;
+}
+
+/* Returns true if `error_page` has replaced the URI. A named location keeps the URI. */
+static bool is_error_page(const ngx_http_request_t *r)
+{
+    return !r->valid_unparsed_uri && (r->error_page || r->err_status);
+}
+
+/* Checks the path that the client sent, and the path that nginx has normalized or rewritten. The
+ * configuration decides which of the two paths the backend receives. Returns as check_path. */
+static ngx_int_t check_routes(ngx_http_request_t *r, const struct hm_site *site)
+{
+    struct hm_bytes current = {r->uri.data, r->uri.len};
+    struct hm_bytes original = {r->unparsed_uri.data, r->unparsed_uri.len};
+    const uint8_t *query = original.size ? memchr(original.data, '?', original.size) : NULL;
+    if (query) {
+        original.size = (size_t)(query - original.data);
+    }
+    ngx_int_t status = NGX_OK;
+    if (r == r->main && !is_error_page(r) && !hm_bytes_equal(original, current)) {
+        status = check_path(r, site, original);
+    }
+    return status == NGX_OK ? check_path(r, site, current) : status;
+}
+
+/* Returns NGX_OK if a site and its routes allow the request, or an HTTP status. */
+static inline ngx_int_t check_site(ngx_http_request_t *r, const struct hm_site *site)
+{
+    if (!admits_client(r, site)) {
+        return NGX_HTTP_FORBIDDEN;
+    }
+    return site->has_routes ? check_routes(r, site) : NGX_OK;
+}
+
 /* Returns the table entry with the target's rules, or NULL if its site has moved to another
  * service. */
 static const struct hm_site *site_of_target(const struct hm_balance_target *target, ngx_str_t name)
@@ -140,8 +219,8 @@ bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct ngx_hivemin
         return true;
     }
     const struct hm_site *site = site_of_target(&peer->target, peer->value);
-    return site && admits_client(r, site) &&
-           (!peer->has_path_route || admits_client(r, ngx_hivemind_find_site(peer->value)));
+    return site && check_site(r, site) == NGX_OK &&
+           (!peer->has_path_route || check_site(r, ngx_hivemind_find_site(peer->value)) == NGX_OK);
 }
 
 bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance_target *target,
@@ -160,20 +239,22 @@ static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct 
     return name.size ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
 }
 
-/* Returns true if the site in the Host header allows the client. nginx prefers a host in the
+/* Applies check_site to the site in the Host header. nginx prefers a host in the
  * request line, but `$http_host`, FastCGI, uwsgi and SCGI pass the header on. */
-static bool admits_by_header(ngx_http_request_t *r)
+static ngx_int_t check_host_header(ngx_http_request_t *r)
 {
     if (r->headers_in.host == NULL) {
-        return true;
+        return NGX_OK;
     }
     ngx_str_t host = r->headers_in.host->value;
     const u_char *port = ngx_strlchr(host.data, host.data + host.len, ':');
     struct hm_bytes name = {host.data, port ? (size_t)(port - host.data) : host.len};
     name.size -= name.size && name.data[name.size - 1] == '.';
-    return hm_bytes_equal(name,
-                          (struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len}) ||
-           admits_client(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
+    if (hm_bytes_equal(name,
+                       (struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len})) {
+        return NGX_OK;
+    }
+    return check_site(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
 }
 
 /* Redirects to another site, preserving the scheme, port and path. Browsers must not cache the
@@ -196,23 +277,21 @@ static ngx_int_t redirect_to_site(ngx_http_request_t *r, struct hm_bytes target)
     return added ? NGX_HTTP_PERMANENT_REDIRECT : NGX_HTTP_INTERNAL_SERVER_ERROR;
 }
 
-/* Returns false if a route sends the request to a service that does not allow the client. */
-static bool admits_by_route(ngx_http_request_t *r, const struct hm_site *site)
-{
-    struct hm_name service;
-    return !hm_site_route_path(site, (struct hm_bytes){r->uri.data, r->uri.len}, &service) ||
-           admits_client(r, ngx_http_hivemind_find_service(&service));
-}
-
 static ngx_int_t apply_rules(ngx_http_request_t *r)
 {
     if (!hm_table_details(&ngx_hivemind_table).has_rules) {
         return NGX_DECLINED;
     }
     const struct hm_site *site = ngx_hivemind_find_site(r->headers_in.server);
-    if (!admits_client(r, site) || !admits_client(r, site_of_server(r, site)) ||
-        !admits_by_header(r) || !admits_by_route(r, site)) {
-        return NGX_HTTP_FORBIDDEN;
+    ngx_int_t status = check_site(r, site);
+    if (status == NGX_OK) {
+        status = check_site(r, site_of_server(r, site));
+    }
+    if (status == NGX_OK) {
+        status = check_host_header(r);
+    }
+    if (status != NGX_OK) {
+        return status;
     }
     struct hm_bytes target = hm_site_target(&ngx_hivemind_table, site, &other);
     return target.size && r == r->main ? redirect_to_site(r, target) : NGX_DECLINED;

@@ -139,6 +139,7 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         site->number = 0;
         site->rules[0] = '\0';
     }
+    site->has_routes = site->rules[0] && strstr(site->rules, ROUTE);
     site->kind = kind;
     site->generation = generation;
     site->name_size = site->status != HM_BUSY && name.size <= sizeof site->name ? name.size : 0;
@@ -164,20 +165,69 @@ bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool
     return allows;
 }
 
+struct path_route {
+    struct hm_bytes prefix; /* not empty */
+    struct hm_bytes service;
+};
+
+/* Reads the next route at or after the offset `*cursor` of the rules, and advances the cursor. */
+static bool read_route(const struct hm_site *site, size_t *cursor, struct path_route *route)
+{
+    const char *line;
+    while ((line = strstr(site->rules + *cursor, ROUTE))) {
+        const char *start = line + strlen(ROUTE), *end = strchrnul(start, '\n');
+        const char *equals = memrchr(start, '=', (size_t)(end - start));
+        *cursor = (size_t)(end - site->rules);
+        if (equals && equals > start) {
+            route->prefix = (struct hm_bytes){(const uint8_t *)start, (size_t)(equals - start)};
+            route->service =
+                (struct hm_bytes){(const uint8_t *)equals + 1, (size_t)(end - equals - 1)};
+            return true;
+        }
+    }
+    return false;
+}
+
 bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service)
 {
+    struct path_route route;
     size_t longest = 0;
-    for (const char *at = site->rules; *at && (at = strstr(at, ROUTE));) {
-        const char *route = at + strlen(ROUTE);
-        at = strchrnul(route, '\n');
-        const char *equals = memrchr(route, '=', (size_t)(at - route));
-        struct hm_bytes prefix = {(const uint8_t *)route, equals ? (size_t)(equals - route) : 0};
-        if (prefix.size > longest && hm_path_has_prefix(path, prefix) &&
-            hm_name_set(service, equals + 1, (size_t)(at - equals - 1))) {
-            longest = prefix.size;
+    for (size_t cursor = 0; site->has_routes && read_route(site, &cursor, &route);) {
+        if (route.prefix.size > longest && hm_path_has_prefix(path, route.prefix) &&
+            hm_name_set(service, (const char *)route.service.data, route.service.size)) {
+            longest = route.prefix.size;
         }
     }
     return longest && !hm_name_equal_nocase(service, &site->service);
+}
+
+/* Returns true if every backend finds the path in a route that is nested in `prefix`. */
+static bool is_in_nested_route(const struct hm_site *site, const struct hm_request_path *path,
+                               struct hm_bytes prefix)
+{
+    struct path_route route;
+    for (size_t cursor = 0; read_route(site, &cursor, &route);) {
+        if (route.prefix.size > prefix.size && hm_path_has_prefix(route.prefix, prefix) &&
+            hm_request_path_must_match(path, route.prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,
+                                 size_t *cursor, struct hm_name *service)
+{
+    struct path_route route;
+    while (read_route(site, cursor, &route)) {
+        if (hm_request_path_may_match(path, route.prefix) &&
+            !is_in_nested_route(site, path, route.prefix) &&
+            hm_name_set(service, (const char *)route.service.data, route.service.size) &&
+            !hm_name_equal_nocase(service, &site->service)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)

@@ -10,6 +10,7 @@
 #pragma once
 
 #include "core/wire/site_settings.h"
+#include "ngx_hivemind/request_path.h"
 #include "ngx_hivemind/table.h"
 
 /* Begins a line with an allowlist. This is part of the saved table's format, and so differs from
@@ -55,11 +56,12 @@ void hm_rules_draft_fini(struct hm_rules_draft *draft);
 
 /* A cached copy of the table entry for a name. Zero-initialize before the first lookup. */
 struct hm_site {
-    /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The next three
+    /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The next four
      * fields are empty then. */
     enum hm_status status;
     struct hm_name service;
     uint32_t number; /* the site's id from hm_route_site */
+    bool has_routes; /* `rules` has a path route */
     char rules[HM_SITE_RULES_BYTES];
     /* The cache key. */
     enum hm_route_kind kind;
@@ -82,6 +84,11 @@ bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool
 /* Returns true if a route of the site sends `path`, a normalized URI, to another service, and sets
  * `service`. The route with the longest prefix applies. */
 bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service);
+/* Iterates over the other services whose allowlists apply to `path`: the targets of all routes that
+ * are the longest match in some backend's interpretation. Set `*cursor` to 0 before the first call.
+ * Sets `service`, or returns false after the last route. `path` must not have a dot segment. */
+bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,
+                                 size_t *cursor, struct hm_name *service);
 /* Returns a service's setting with the name HM_STICKY_TAG or HM_BACKEND_HTTPS_TAG, as a tag that
  * points into `service`. The result is empty if the service does not have the setting. */
 struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name);

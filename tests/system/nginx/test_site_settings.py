@@ -1,6 +1,7 @@
 """Site settings and local nginx files, in a cluster with two nginx instances that use the generated configuration."""
 
 import contextlib
+import http.client
 import http.server
 import json
 import os
@@ -65,10 +66,10 @@ class Application(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def start_application(name, certificate=None, server_names=None):
+def start_application(name, certificate=None, server_names=None, handler=Application):
     """Starts a backend, and returns its port. With a certificate, the backend accepts only TLS, and adds the SNI names
     to the set `server_names`."""
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", free_ports(1)[0]), Application)
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", free_ports(1)[0]), handler)
     server.name, server.handle_error = name, lambda *_: None
     if certificate:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -200,9 +201,9 @@ def test_path_routes():
         announce(two, "api", api, "--sticky=srv")
         announce(two, "v2", start_application("v2", proxy.dir / "tls.pem"), "--backend-https")
         announce(one, *site, "--sticky=srv")
-        for service, paths in {"api": ["/api", "/api/", "/api?a=b", "/api/v22", "//api/x", "/%61pi/x", "/x/../api/x"],
+        for service, paths in {"api": ["/api", "/api/", "/api?a=b", "/api/v22", "//api/x", "/%61pi/x", "/api/a%2Fb;jsessionid=1"],
                                "v2": ["/api/v2", "/api/v2/x"],
-                               "shop": ["/", "/apiary", "/API", "/x/api", "/api/../x", "/api/docs/x"]}.items():
+                               "shop": ["/", "/apiary", "/API", "/x/api", "/x?/../y", "/api/docs/x"]}.items():
             for path in paths:  # Python's server reduces leading slashes to one
                 sites.expect(f"200 {service} {path.replace('//', '/')}", SHOP, path)
         sites.expect("502", SHOP, "/lost/x")
@@ -218,6 +219,40 @@ def test_path_routes():
         announce(one, *site, "--allow-from=127.0.0.3,127.0.0.4")
         for source, wanted in ("127.0.0.2", "403"), ("127.0.0.3", "200 api /api"), ("127.0.0.4", "403"):
             sites.expect(wanted, SHOP, "/api", source=source)
+
+
+def test_route_spellings():
+    """The unit test ngx_paths has more spellings."""
+    with Sites() as sites:
+        host, proxy, port = sites.hosts[0], sites.proxies[0], start_application("app")
+        announce(host, "admin", port, "--vhost", "admin.corp.internal", "--allow-from=127.0.0.2")
+        announce(host, "shop", port, "--vhost", SHOP, "--route=/admin=admin", "--route=/admin/help=shop")
+        announce(host, "wiki", port, "--vhost", WIKI)
+        sites.expect("200 app /x/../y", WIKI, "/x/../y")
+        for path in "/x/..;/admin/", "/admin/..%2fx", "/admin/../x", "/x/../admin", "/x#/../admin", f"http://{SHOP}/admin/%2e%2e":
+            assert proxy.get(SHOP, path) == proxy.get(SHOP, path, source="127.0.0.2") == "400", path
+        for path in "/admin;x/", "/ADMIN/?a", "/;a%2fb/admin", "/admin//help", "/admin/%68elp":
+            assert (proxy.get(SHOP, path), proxy.get(SHOP, path, source="127.0.0.2")) == ("403", f"200 app {path}"), path
+        for path in "/;jsessionid=1", "/admin/help/a%2Fb//c;jsessionid=1", "/admin/help?/..":
+            assert proxy.get(SHOP, path) == f"200 app {path}"
+        assert proxy.get(SHOP, f"http://{WIKI}/ADMIN") == "403", "a backend may receive the Host header"
+
+        listen = f"listen 127.0.0.1:{proxy.values['http']};"
+        proxy.reload_with({"conf.d/own.conf": f"""upstream fixed {{ hivemind vhost={SHOP}; }}
+            server {{ {listen} server_name fixed.example; location / {{ proxy_pass http://fixed; }} }}
+            server {{ {listen} server_name {SHOP} alias.example; error_page 403 502 /denied;
+                location /admin/down {{ return 502; }}
+                location = /denied {{ add_header X-Page $upstream_status always; proxy_pass http://fixed; }}
+                location / {{ rewrite ^ /index.php break; proxy_pass http://127.0.0.1:{port}$request_uri; }} }}"""})
+        assert [proxy.get("fixed.example", path) for path in ("/", "/ADMIN", "/admin/../x")] == ["200 app /", "502", "502"]
+        for name in SHOP, "alias.example":
+            assert [proxy.get(name, path) for path in ("/", "/admin/../x", "/ADMIN")] == ["200 app /", "400", "403"]
+            assert proxy.headers["X-Page"] == "200", "error_page must keep working"
+
+        assert host.ask("withdraw", "admin").returncode == 0
+        sites.expect("403", SHOP, "/ADMIN", source="127.0.0.2")
+        sites.expect("403", SHOP, "/ADMIN")
+        assert (proxy.get(SHOP, "/admin/down"), proxy.headers["X-Page"]) == ("502", "200")
 
 
 def test_conflicts():

@@ -1,0 +1,105 @@
+/* Tests which allowlists apply to the spellings of a path. */
+#include "core/base/random.h"
+#include "ngx_hivemind/site_rules.h"
+#include "tests/unit/nginx/ngx_table.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define REJECTED "rejected"
+
+static const struct hm_site site = {
+    .service = {.size = 4, .text = "shop"},
+    .has_routes = true,
+    .rules = "\nroute=/admin=A\nroute=/admin/help=shop\nroute=/admin/é=shop"
+             "\nroute=/api=B\nroute=/api/keys=C\nroute=/büro=D\nroute=/v;1=E"};
+
+/* Writes REJECTED, or the names of the services whose allowlists apply. */
+static void list_services(struct hm_bytes text, struct hm_buf *out)
+{
+    uint8_t *buffer = malloc(text.size + 1);
+    struct hm_request_path path = hm_request_path_parse(text, buffer);
+    struct hm_name service;
+    if (path.has_dot_segment) {
+        hm_buf_append_text(out, REJECTED);
+    } else {
+        for (size_t cursor = 0; hm_site_next_possible_route(&site, &path, &cursor, &service);) {
+            hm_buf_append_text(out, service.text);
+        }
+    }
+    free(buffer);
+}
+
+/* `paths` is separated by spaces. */
+static void expect_services(const char *expected, const char *paths)
+{
+    struct hm_bytes rest = hm_bytes_of_text(paths), path;
+    while ((path = hm_text_word(&rest)).size) {
+        HM_LOCAL(hm_buf, services);
+        list_services(path, &services);
+        if (strcmp(hm_buf_text(&services), expected) != 0) {
+            fail_msg("%.*s: '%s' instead of '%s'", HM_TEXT(path), hm_buf_text(&services), expected);
+        }
+    }
+}
+
+TEST(dot_segments_are_rejected)
+{
+    expect_services(REJECTED, "/. /.. /x/./y /x/../y /x/..;/y /x/.;a/y /x/..%3b/y /x/%2e%2E/y");
+    expect_services(REJECTED, "/x%2f..%2fy /x\\..\\y /x%5c.%2e /%252e%252e /%25%32%65 /x/..%20/y");
+    expect_services(REJECTED, "/.%09./y /x#/../y /x/..#y /x;a%2fb/../y /%c0%ae%c0%ae /..%2500");
+}
+
+TEST(every_spelling_of_a_prefix_matches)
+{
+    expect_services("A", "/admin /admin/ /ADMIN /admin;x/y /;x/admin /admin%3Bx /%2561dmin");
+    expect_services("A", "//admin /admin%2fx /admin\\x /\\admin /admin#x /admin%3f /admin%0a");
+    expect_services("A", "/admin. /%20admin%20/ /admin\xa0 /admin%c2%85 /adm%C4%B1n /.../admin");
+    expect_services("A", "//host/admin /\\host/admin ///host/admin /index.php/admin");
+    expect_services("D", "/b%C3%BCro /B%C3%9CRO /b%FCro");
+    expect_services("E", "/v;1 /V;1/x");
+}
+
+TEST(other_paths_do_not_match)
+{
+    expect_services("", "/ // /administrator /admi /admin-x /admin.css /.admin /x/admin /ad%20min");
+    expect_services("", "/;jsessionid=1 /x;admin /x;a%2fb/admin /.well-known /a..b /... /..a /%");
+    expect_services("", "/b%C3%A4ro /index.php /index.php/x/admin /%e2%84");
+    expect_services("B", "/api/a%2Fb /api//x /api/x;jsessionid=a%2Fb /api/http://x/admin");
+}
+
+TEST(only_a_literal_prefix_overrides_a_shorter_route)
+{
+    expect_services("", "/admin/help /admin/help//a%2Fb;c /admin/%C3%A9/x");
+    expect_services("A", "/admin//help /admin/%68elp /admin/HELP /admin/help%2fx /admin/help;x");
+    expect_services("C", "/api/keys/x");
+    expect_services("BC", "/api/KEYS /api;x/keys /api/;x/keys /api/index.php/keys");
+}
+
+TEST(any_segment_can_follow_an_ambiguous_separator)
+{
+    expect_services("BC", "/api;a%2fb/keys /api;a%2fkeys /api;a\\b%2fkeys");
+    expect_services("ABCDE", "/;a%2fb/admin //a%2fb/admin");
+}
+
+TEST(the_selected_route_applies_to_random_paths)
+{
+    static const char *const pieces[] = {"/",  "/admin", "/help", "/api", "/keys", "%",
+                                         "25", "2f",     ".",     ";",    "\\",    " ",
+                                         "\t", "\xc0",   "\xaf",  "\xf0"};
+    struct hm_random random;
+    hm_random_init(&random, 1);
+    for (int i = 0; i < 20000; i++) {
+        HM_LOCAL(hm_buf, path);
+        HM_LOCAL(hm_buf, services);
+        struct hm_name selected;
+        for (int piece = 0; piece < i % 8; piece++) {
+            hm_buf_append_text(&path, pieces[hm_random_below(&random, HM_COUNT(pieces))]);
+        }
+        list_services(hm_buf_view(&path), &services);
+        if (strcmp(hm_buf_text(&services), REJECTED) != 0 &&
+            hm_site_route_path(&site, hm_buf_view(&path), &selected)) {
+            assert_non_null(strstr(hm_buf_text(&services), selected.text));
+        }
+    }
+}
