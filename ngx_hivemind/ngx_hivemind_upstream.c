@@ -131,7 +131,7 @@ bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_s
 
 /* Sets the connection's address and name, allocated from the request pool because nginx retains
  * them. "keepalive" matches connections by the bytes of the address, so bytes that the kernel
- * ignores are used to distinguish TLS connections. */
+ * ignores hold the kind of the connection. */
 static ngx_int_t show_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_peer *peer,
                                const struct hm_addr *addr)
 {
@@ -159,6 +159,9 @@ static ngx_int_t show_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_pe
         ngx_memcpy(((struct sockaddr_in *)&own->socket)->sin_zero, &peer->kind, sizeof peer->kind);
     } else {
         own->socket.sin6_flowinfo = (uint32_t)peer->kind;
+        if (!IN6_IS_ADDR_LINKLOCAL(&own->socket.sin6_addr)) {
+            own->socket.sin6_scope_id = (uint32_t)(peer->kind >> 32);
+        }
     }
     own->name.data = (u_char *)own->text;
     pc->sockaddr = (struct sockaddr *)&own->socket;

@@ -48,22 +48,35 @@ static ngx_int_t insert_mark(ngx_pool_t *pool, ngx_buf_t *head, u_char *place, c
     return NGX_OK;
 }
 
+/* The memcached module sets no name. */
+static inline bool uses_module(const ngx_http_upstream_t *u, const char *name)
+{
+    return u->conf->module.len == strlen(name) &&
+           memcmp(u->conf->module.data, name, strlen(name)) == 0;
+}
+
+u_char *ngx_http_hivemind_find_request_line_end(const ngx_http_upstream_t *u)
+{
+    if (!uses_module(u, "proxy")) {
+        return NULL;
+    }
+    const ngx_buf_t *head = u->request_bufs->buf;
+    u_char *end = memchr(head->pos, '\r', head->last - head->pos);
+    return end && end - head->pos > 8 && memcmp(end - 8, "HTTP/1.", 7) == 0 ? end : NULL;
+}
+
 /* Adds the marker to a request that nginx has already built. An HTTP/2 request is rebuilt with
  * the marker among the client's headers, which costs 2,000 more instructions than inserting it. */
 static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
 {
     static u_char name[] = "cdn-loop";
     ngx_http_upstream_t *u = r->upstream;
-    bool is_proxy = u->conf->module.len == 5 && memcmp(u->conf->module.data, "proxy", 5) == 0;
-    /* The memcached module sets no name. */
-    bool is_grpc = u->conf->module.len == 4 && memcmp(u->conf->module.data, "grpc", 4) == 0;
-    if (!is_proxy && !is_grpc) {
-        return NGX_OK; /* other protocols cannot loop back to nginx */
+    u_char *line_end = ngx_http_hivemind_find_request_line_end(u);
+    if (line_end) {
+        return insert_mark(r->pool, u->request_bufs->buf, line_end, mark);
     }
-    ngx_buf_t *head = u->request_bufs->buf;
-    u_char *end = is_proxy ? memchr(head->pos, '\r', head->last - head->pos) : NULL;
-    if (end && end - head->pos > 8 && memcmp(end - 8, "HTTP/1.", 7) == 0) {
-        return insert_mark(r->pool, head, end, mark);
+    if (!uses_module(u, "proxy") && !uses_module(u, "grpc")) {
+        return NGX_OK; /* other protocols cannot loop back to nginx */
     }
     ngx_table_elt_t header = {.hash = ngx_hash_key(name, sizeof name - 1),
                               .key = ngx_string(HEADER),

@@ -24,3 +24,7 @@ bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const
 /* Adds a response header. Both strings must outlive the request. Returns NULL if out of memory. */
 ngx_table_elt_t *ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name,
                                               const char *value);
+
+/* Returns the CRLF after the request line in the first buffer of an upstream request that nginx has
+ * built. The headers follow in the same buffer. Returns NULL if the protocol is not HTTP/1. */
+u_char *ngx_http_hivemind_find_request_line_end(const ngx_http_upstream_t *u);

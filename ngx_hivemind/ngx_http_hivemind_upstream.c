@@ -3,6 +3,7 @@
 #include "core/conf/value.h"
 #include "ngx_hivemind/ngx_hivemind_upstream.h"
 #include "ngx_hivemind/ngx_http_hivemind_backend_tls.h"
+#include "ngx_hivemind/ngx_http_hivemind_connection_auth.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_response_headers.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
@@ -14,6 +15,8 @@
 
 /* An invalid descriptor, so that any query of the socket's state fails. */
 #define NO_SOCKET INT_MAX
+
+#define PROXY_AUTHENTICATION_REQUIRED 407
 
 #if (NGX_HTTP_SSL)
 
@@ -42,6 +45,8 @@ struct upstream_conf {
     ngx_int_t cookie_header;     /* index of the variable $http_cookie */
     /* Read timeout for WebSocket connections; 0: `proxy_read_timeout` applies. */
     ngx_msec_t websocket_timeout;
+    /* The handler that free_authenticated_peer replaces, usually that of "keepalive". */
+    ngx_event_free_peer_pt outer_free_peer;
 };
 
 /* State of one request. */
@@ -55,6 +60,7 @@ struct request {
     ngx_uint_t tries_left;               /* nginx's remaining tries, including this one */
     ngx_table_elt_t *set_cookie;         /* the last Set-Cookie header added; or NULL */
     bool has_rules;                      /* the table had rules at this or an earlier try */
+    bool has_connection_auth;            /* the request has NTLM or Negotiate credentials */
 };
 
 ngx_module_t ngx_http_hivemind_module;
@@ -62,6 +68,12 @@ ngx_module_t ngx_http_hivemind_module;
 static void *create_srv_conf(ngx_conf_t *cf)
 {
     return ngx_pcalloc(cf->pool, sizeof(struct upstream_conf));
+}
+
+/* NULL: the upstream has no block. */
+static struct upstream_conf *conf_of(const ngx_http_upstream_srv_conf_t *us)
+{
+    return us->srv_conf ? ngx_http_conf_upstream_srv_conf(us, ngx_http_hivemind_module) : NULL;
 }
 
 static bool is_connected(const struct request *request)
@@ -165,10 +177,18 @@ static void end_wait(ngx_peer_connection_t *pc, struct request *request)
 
 /* Returns a hash that identifies the connections that this request may reuse. "keepalive" does
  * not distinguish HTTP/1 from HTTP/2 (gRPC). With TLS, the SNI name selects the site, and the
- * location's settings determine verification and the client certificate. */
-static uint64_t kind_of_connection(ngx_http_request_t *r)
+ * location's settings determine verification and the client certificate. A connection with NTLM or
+ * Negotiate credentials belongs to one client connection. */
+static uint64_t kind_of_connection(const struct request *request)
 {
+    ngx_http_request_t *r = request->r;
     uint64_t hash = (uintptr_t)r->upstream->create_request;
+    if (request->has_connection_auth) {
+        const ngx_connection_t *client = r->connection;
+        hash = hm_hash(hash, (struct hm_bytes){client->addr_text.data, client->addr_text.len});
+        hash = hm_hash(hash,
+                       (struct hm_bytes){(const uint8_t *)&client->number, sizeof client->number});
+    }
 #if (NGX_HTTP_SSL || NGX_COMPAT)
     const ngx_http_upstream_t *u = r->upstream;
     if (u->ssl) {
@@ -207,7 +227,7 @@ static ngx_int_t apply_service_settings(struct request *request, bool *is_sticky
         return NGX_ERROR;
     }
     if (selected == NGX_OK) {
-        peer->kind = kind_of_connection(r);
+        peer->kind = kind_of_connection(request);
     }
     *is_sticky =
         ngx_http_hivemind_make_cookie(sticky, &peer->target.service, peer->has_path_route, cookie);
@@ -216,6 +236,18 @@ static ngx_int_t apply_service_settings(struct request *request, bool *is_sticky
                                                     peer->target.cookies, HM_BALANCE_COOKIES_MAX)
                    : 0;
     return NGX_OK;
+}
+
+/* Keeps a connection with NTLM or Negotiate credentials alive only while the handshake continues.
+ * The client may be a proxy that sends the requests of several users over one connection. */
+static void free_authenticated_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
+{
+    ngx_http_upstream_t *upstream = (void *)((char *)pc - offsetof(ngx_http_upstream_t, peer));
+    ngx_uint_t status = upstream->headers_in.status_n;
+    if (status != NGX_HTTP_UNAUTHORIZED && status != PROXY_AUTHENTICATION_REQUIRED) {
+        upstream->keepalive = 0;
+    }
+    conf_of(upstream->upstream)->outer_free_peer(pc, data, state);
 }
 
 static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
@@ -248,6 +280,12 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     if (is_sticky &&
         !HM_FIND(peer->target.cookies, peer->target.cookie_count, sent, *sent == value)) {
         request->set_cookie = ngx_http_hivemind_write_cookie(request->r, &cookie, value);
+    }
+    /* "keepalive" installs its handler after init_peer, and saves the connection before free_peer.
+     */
+    if (request->has_connection_auth && pc->free != free_authenticated_peer) {
+        conf_of(request->upstream->upstream)->outer_free_peer = pc->free;
+        pc->free = free_authenticated_peer;
     }
     /* Do not log failed probes of down endpoints while requests are waiting. */
     bool is_news = !peer->tries.probing || !may_wait(peer);
@@ -459,7 +497,8 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     peer->pool = r->pool;
     peer->group = &us->host;
     peer->watch = watch_request;
-    peer->kind = kind_of_connection(r);
+    request->has_connection_auth = ngx_http_hivemind_has_connection_auth(r);
+    peer->kind = kind_of_connection(request);
 
     bool may_exist = read_target(r, upstream, &peer->target, &peer->value);
     if (may_exist && upstream->common.by_vhost && hm_table_details(&ngx_hivemind_table).has_rules) {
@@ -525,12 +564,6 @@ static bool is_sticky(ngx_conf_t *cf, const ngx_http_upstream_srv_conf_t *us)
         }
     }
     return false;
-}
-
-/* NULL: the upstream has no block. */
-static struct upstream_conf *conf_of(const ngx_http_upstream_srv_conf_t *us)
-{
-    return us->srv_conf ? ngx_http_conf_upstream_srv_conf(us, ngx_http_hivemind_module) : NULL;
 }
 
 /* Returns true if two upstreams would overwrite each other's cookie. Virtual host upstreams do

@@ -255,6 +255,52 @@ def test_route_spellings():
         assert (proxy.get(SHOP, "/admin/down"), proxy.headers["X-Page"]) == ("502", "200")
 
 
+class ConnectionLogin(Application):
+    """Authenticates the connection, like NTLM. The credentials `finish` must follow `begin` on the same connection. The
+    header X-Earlier counts the connection's earlier requests, and X-Credentials the earlier requests with credentials."""
+    earlier = ()
+
+    def do_GET(self):
+        credentials = (self.headers["Authorization"] or self.headers["Proxy-Authorization"] or "none").split()[-1]
+        self.send_response(200 if {"begin", "finish"} <= {*self.earlier, credentials} else 401)
+        self.send_header("X-Earlier", len(self.earlier))
+        self.send_header("X-Credentials", len(self.earlier) - self.earlier.count("none"))
+        self.send_header("Content-Length", 0)
+        self.end_headers()
+        self.earlier += (credentials,)
+
+
+def test_connection_authentication():
+    with Sites() as sites:
+        host, proxy = sites.hosts[0], sites.proxies[0]
+        announce(host, "shop", start_application("shop", handler=ConnectionLogin), "--vhost", SHOP)
+        announce(host, "wiki", start_application("wiki", proxy.dir / "tls.pem", handler=ConnectionLogin), "--vhost", WIKI, "--backend-https")
+        proxy.reload_with({SITES: (proxy.dir / SITES).read_text().replace("keepalive_timeout 1s", "keepalive_timeout 1h"),
+                           "conf.d/own.conf": "upstream own { hivemind service=shop; keepalive 8; }",
+                           "hivemind.d/own.conf": """location /own { proxy_pass http://own; proxy_set_header Connection "";
+                                                                     proxy_set_header Authorization $http_x_token; }"""})
+
+        def check(site, path, header, scheme):
+            def send(client, credentials=None):
+                client.request("GET", path, headers={"Host": site, **({header: f"{scheme} {credentials}"} if credentials else {})})
+                response = client.getresponse()
+                response.read()
+                return response.status, int(response.headers["X-Credentials"])
+
+            alice, mallory = (http.client.HTTPConnection("127.0.0.1", proxy.values["http"], system.DEADLINE_S) for _ in range(2))
+            with contextlib.closing(alice), contextlib.closing(mallory):
+                assert send(alice, "begin") == send(mallory) == send(mallory, "finish") == (401, 0), (site, header, scheme)
+                assert send(alice, "finish") == (200, 1), "the handshake must stay on one connection"
+                assert send(mallory) == send(alice) == send(alice, "other") == (401, 0), "the client may be a shared proxy"
+
+        for scheme in "NTLM", "ntlm", "\tNEGOTIATE\t", "Nego2", "Kerberos", "Basic eA==, NTLM":
+            check(SHOP, "/", "Authorization", scheme)
+        check(SHOP, "/", "proxy-AUTHORIZATION", "NTLM")
+        check(SHOP, "/own", "X-Token", "Negotiate")
+        check(WIKI, "/", "Authorization", "NTLM")
+        assert proxy.get(SHOP, Authorization="Bearer x") == "401" and int(proxy.headers["X-Earlier"]) > 0, "other schemes share connections"
+
+
 def test_conflicts():
     with Sites() as sites:
         (one, two), proxy = sites.hosts, sites.proxies[0]
