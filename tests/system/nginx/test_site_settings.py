@@ -506,6 +506,32 @@ def test_login_and_local_files():
         assert done.returncode == 0 and all(item in done.stderr for item in items) and f"{first.dir}/stream.conf" in done.stderr, done
 
 
+def test_login_with_forged_headers():
+    """Follows docs/how-to/customize-nginx.md."""
+    received = {}
+
+    class Recorder(Application):
+        def do_GET(self):
+            received[self.server.name] = self.headers
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nRemote-User: alice\r\nContent-Length: 0\r\n\r\n")
+
+    manual = (ROOT / "docs/how-to/customize-nginx.md").read_text()
+    forged = dict.fromkeys(["X-Forwarded-Uri", "X-Forwarded-Host", "X-Forwarded-Method", "X-Original-URL", "X-Real-IP", "Forwarded",
+                            "Remote-User", "Remote-Groups", "X-Forwarded-User", "X-Auth-Request-Email"], "forged")
+    with Sites() as sites:
+        host, proxy = sites.hosts[0], sites.proxies[0]
+        announce(host, "login", start_application("login", handler=Recorder))
+        announce(host, "wiki", start_application("wiki", handler=Recorder), "--vhost", WIKI)
+        proxy.reload_with({"conf.d/wiki.conf": re.search(r"```nginx\n(.*?) *```", manual, re.S)[1],
+                           "hivemind.d/headers.conf": re.search(r"add_header .*\n.*", manual)[0]})
+        assert proxy.get(WIKI, "/page", X_Unknown="1", **forged) == "200"
+        for headers in received.values():
+            assert "forged" not in str(headers) and headers.get_all("X-Real-IP") == ["127.0.0.1"], str(headers)
+        assert (received["login"]["X-Forwarded-Uri"], received["login"]["X-Unknown"]) == ("/page", None)
+        assert received["wiki"]["Remote-User"] == "alice"
+        assert "could not build" not in (proxy.dir / "log").read_text()
+
+
 def test_site_list():
     """GET /nginx/sites and /nginx/certificates, which the web UI displays, return what the API reference shows."""
     with Sites() as sites:
