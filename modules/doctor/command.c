@@ -49,6 +49,7 @@ static const struct builtin_check {
     {"nginx-configuration", hm_check_nginx_configuration},
     {"nginx-process", hm_check_nginx_running},
     {"nginx-restart", hm_check_nginx_loaded},
+    {"nginx-connections", hm_check_nginx_connections},
     {"nginx-files", hm_check_nginx_files},
     {"resolver", hm_check_resolver},
     {"services", hm_check_services},

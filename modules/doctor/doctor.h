@@ -185,5 +185,5 @@ hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory
     hm_check_disk_latency, hm_check_enabled, hm_check_clock, hm_check_reload, hm_check_descriptors,
     hm_check_signatures, hm_check_zones, hm_check_transfers, hm_check_parent_zones,
     hm_check_releases, hm_check_nginx_module, hm_check_nginx_configuration, hm_check_nginx_running,
-    hm_check_nginx_loaded, hm_check_nginx_files, hm_check_resolver, hm_check_services,
-    hm_check_certificates, hm_check_exposed_backends, hm_check_backups;
+    hm_check_nginx_loaded, hm_check_nginx_connections, hm_check_nginx_files, hm_check_resolver,
+    hm_check_services, hm_check_certificates, hm_check_exposed_backends, hm_check_backups;

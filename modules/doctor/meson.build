@@ -23,6 +23,7 @@ module = {
     '../../dns_processor/admin/server_checks.c',
     '../../ngx_hivemind/admin/exposure_check.c',
     '../../ngx_hivemind/admin/nginx_checks.c',
+    '../../ngx_hivemind/admin/worker_usage.c',
   ),
   'dependencies': [cluster_problems, connection_probe, setup_machine, jansson, sodium],
   'runs_in_node': false,

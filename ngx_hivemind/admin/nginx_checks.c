@@ -7,6 +7,7 @@
 #include "core/wire/message.h"
 #include "modules/setup/machine/nginx_install.h"
 #include "modules/setup/plan.h"
+#include "ngx_hivemind/admin/worker_usage.h"
 #include "ngx_hivemind/https/requests.h"
 #include "ngx_hivemind/local_config.h"
 
@@ -225,6 +226,56 @@ void hm_check_nginx_loaded(struct hm_doctor *doctor)
                               : "nginx (pid %d) has not loaded the installed module %s",
                           pid, nginx.module);
         fix_restart(doctor);
+    }
+}
+
+/* ---- connection limits ---- */
+
+#define USAGE_PERCENT_MAX         90u
+#define SUGGESTED_CONNECTIONS_MIN 8192u
+
+static bool is_near_limit(uint64_t used, uint64_t limit)
+{
+    return used * 100 >= limit * USAGE_PERCENT_MAX;
+}
+
+void hm_check_nginx_connections(struct hm_doctor *doctor)
+{
+    struct hm_nginx_install nginx;
+    struct hm_worker_usage usage;
+    int pid = find_master();
+    if (pid == 0 || doctor->nginx_fault || !find_nginx(&nginx)) {
+        return;
+    }
+    if (geteuid() != 0 || !hm_worker_usage_measure(&nginx, pid, &usage)) {
+        hm_doctor_skip(
+            doctor,
+            "cannot count the connections of nginx: this requires root and a running worker");
+        return;
+    }
+    bool lacks_connections = is_near_limit(usage.connections, usage.connections_max);
+    unsigned suggested = usage.connections_max * (lacks_connections || usage.was_exhausted ? 2 : 1);
+    suggested = hm_max(suggested, SUGGESTED_CONNECTIONS_MIN);
+    HM_LOCAL(hm_buf, advice);
+    hm_buf_printf(&advice,
+                  "set `worker_connections %u;` in the `events` block, and `worker_rlimit_nofile "
+                  "%u;` above that block",
+                  suggested, 2 * hm_max(suggested, usage.files));
+    if (lacks_connections || is_near_limit(usage.files, usage.files_max)) {
+        hm_doctor_problem(doctor,
+                          "an nginx worker uses %u of %u connections (worker_connections) and %u "
+                          "of %u open files (worker_rlimit_nofile). At either limit, requests to "
+                          "all sites fail. Each proxied request or WebSocket needs two connections",
+                          hm_min(usage.connections, usage.connections_max), usage.connections_max,
+                          usage.files, usage.files_max);
+        hm_doctor_fix_composed(doctor, "# %s", hm_buf_text(&advice));
+        hm_doctor_fix(doctor, "${EDITOR:-vi} %s", nginx.conf);
+        hm_doctor_fix(doctor, "nginx -t && nginx -s reload");
+    } else if (usage.was_exhausted) {
+        hm_doctor_note(doctor,
+                       "nginx has dropped requests since its last reload, because a worker reached "
+                       "its limit of %u worker_connections. In %s, %s. Then reload nginx",
+                       usage.connections_max, nginx.conf, hm_buf_text(&advice));
     }
 }
 

@@ -569,6 +569,27 @@ def fault_nginx_runs_old_module(world):
     return "nginx-restart"
 
 
+def fault_nginx_lacks_connections(world):
+    if not pathlib.Path("/run/nginx.pid").exists():
+        start_nginx(world)
+    config, log = pathlib.Path("/etc/nginx/nginx.conf"), pathlib.Path("/var/log/nginx/error.log")
+    original = config.read_text()
+    client = "import signal, socket; held = [(s := socket.create_connection(('127.0.0.1', 81)), s.send(b'G')) for _ in range(99)]; signal.pause()"
+    for files, connections, text in (64, 500, "of 64 open files"), (500, 64, "of 64 connections"):
+        config.write_text(f"include /etc/nginx/modules-enabled/*hivemind*; user www-data; pid /run/nginx.pid; worker_rlimit_nofile {files};\n"
+                          f"error_log {log}; # worker_connections 9999;\nevents {{ worker_connections {connections}; }} http {{ server {{ listen 81 deferred; }} }}")
+        assert world.web.run("service nginx restart").wait() == 0
+        clients = world.web.run(f'exec {sys.executable} -c "{client}"')
+        until(text, lambda t=text: t in str(world.web.finds("nginx-connections")))
+        until("nginx reaches the limit", lambda: re.search("Too many open" if files == 64 else "not enough", log.read_text()))
+        clients.kill()
+        until("the connections are closed", lambda: not world.web.finds("nginx-connections"))
+    assert "its limit of 64 worker_connections" in world.web.ask("doctor").stdout
+    config.write_text(original)
+    assert world.web.run("service nginx restart").wait() == 0
+    until("nginx is healthy", lambda: not world.web.doctor())
+
+
 def fault_site_closed(world):
     """The firewall of a machine keeps nginx of another one out: only that sees it."""
     if not pathlib.Path("/run/nginx.pid").exists():
