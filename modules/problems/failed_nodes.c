@@ -101,6 +101,10 @@ static void apply_event(struct hm_node_history *history, const struct hm_event *
         return;
     }
     struct hm_failed_node *node = find_or_add_node(history, name);
+    if (hm_event_member(body) && !node->has_member_event) {
+        node->has_member_event = true;
+        node->first_join_index = body->kind == HM_MSG_member_joined ? event->index : 0;
+    }
     switch ((int)body->kind) {
     case HM_MSG_host_changed:
         record_services(history, node, &body->host_changed.state, event->index);
@@ -151,8 +155,10 @@ static bool can_replace(const struct hm_node_history *history, const struct hm_m
 {
     const struct hm_failed_node *known =
         member->joined > failed->index ? find_node(history, &member->name) : NULL;
-    if (!known || HM_FIND(failed->roles, failed->role_count, role,
-                          !hm_member_has_role(member, role->name.text))) {
+    /* A node that returns under its own name only restores its own capacity. */
+    bool is_new = known && known->first_join_index > failed->index;
+    if (!is_new || HM_FIND(failed->roles, failed->role_count, role,
+                           !hm_member_has_role(member, role->name.text))) {
         return false;
     }
     HM_EACH(failed->services, failed->service_count, wanted) {

@@ -18,6 +18,9 @@ struct hm_failed_node {
     /* The node's last committed services; empty if that event is no longer retained. */
     struct hm_name *services;
     uint32_t service_count;
+    bool has_member_event; /* the history has a membership event of this name */
+    /* Index of the first join under this name; 0: that join precedes the retained events. */
+    uint64_t first_join_index;
 };
 
 /* The nodes that the events mention. All zero is a valid empty history. */
@@ -36,7 +39,7 @@ struct hm_node_history {
 void hm_node_history_apply(struct hm_node_history *history, const struct hm_events_reply *page);
 /* Stores in `out` the nodes that failed during the 24 hours before `now_ms` (Unix milliseconds),
  * and returns their number. A node is omitted if it is a member again, still has instances, was
- * dismissed with `hivemind forget`, or was replaced by a later member with the same roles and
+ * dismissed with `hivemind forget`, or was replaced by a new member with the same roles and
  * services. The pointers are valid until the history changes. */
 size_t hm_node_history_find_failed(struct hm_node_history *history,
                                    const struct hm_members_reply *members,

@@ -81,6 +81,21 @@ def test_failing_check_on_another_host():
         observer.expect()
 
 
+def test_returning_host_replaces_no_other_host():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        service = f"services: [{{name: shop, port: {free_ports(1)[0]}}}]\n"
+        first, second = (observer.add(name, "host", service) for name in ("h1", "h2"))
+        until("both instances are registered", lambda: len(observer.node.json("services")) == 2)
+        second.kill()
+        observer.expect(("node_failed", "h2"))
+        first.kill()
+        observer.expect(("service_down", "shop"), ("node_failed", "h1"), ("node_failed", "h2"))
+        first.start()
+        until("the instance is registered again", lambda: observer.node.json("services"))
+        observer.expect(("node_failed", "h2"))
+
+
 def test_last_dns_server_fails():
     with Cluster() as cluster:
         observer = Observer(cluster)
