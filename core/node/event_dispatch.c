@@ -82,7 +82,8 @@ static void member_went(struct hm_node *node, const struct hm_member *member,
     refresh_host(node, id);
 }
 
-/* Handles `hivemind forget`, which stops reporting the services of this machine as lost. */
+/* Handles `hivemind forget`, which stops reporting a service, or the services of a machine, as
+ * lost. */
 static void forget_host(struct hm_node *node, const struct hm_user_event *event)
 {
     struct hm_name host;

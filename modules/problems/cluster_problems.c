@@ -239,7 +239,10 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
                               host->name.text, describe_outage(host), HM_TIME_TEXT(host->time_ms));
         hm_problem_set_command(&report->list, &host->name, "hivemind doctor");
     } else {
-        hm_problem_set_detail(&report->list, "its last host failed");
+        hm_problem_set_detail(&report->list,
+                              "its last host failed. Register the service again. If it was "
+                              "retired, run `hivemind forget %s`",
+                              service->text);
         hm_problem_set_command(&report->list, NULL, "hivemind events --service %s", service->text);
     }
 }

@@ -37,13 +37,19 @@ static void clear_failure(struct hm_node_history *history, const struct hm_name 
 
 /* ---- events ---- */
 
+static void mark_service_updated(struct hm_node_history *history, const struct hm_name *service,
+                                 uint64_t index)
+{
+    history->service_updates = history->service_updates ? history->service_updates : json_object();
+    json_object_set_new(history->service_updates, hm_name_lower(service).text,
+                        json_integer((json_int_t)index));
+}
+
 static void mark_services_updated(struct hm_node_history *history,
                                   const struct hm_failed_node *node, uint64_t index)
 {
-    history->service_updates = history->service_updates ? history->service_updates : json_object();
     HM_EACH(node->services, node->service_count, service) {
-        json_object_set_new(history->service_updates, hm_name_lower(service).text,
-                            json_integer((json_int_t)index));
+        mark_service_updated(history, service, index);
     }
 }
 
@@ -74,14 +80,16 @@ static void record_roles(struct hm_node_history *history, struct hm_failed_node 
     }
 }
 
-/* `hivemind forget NAME` applies to the machine, which includes the node in its nginx. */
-static void forget_machine(struct hm_node_history *history, struct hm_bytes machine)
+/* `hivemind forget NAME` applies to the machine, which includes the node in its nginx, and to a
+ * lost service of that name. */
+static void forget_name(struct hm_node_history *history, struct hm_bytes subject, uint64_t index)
 {
     HM_LOCAL(hm_buf, text);
     struct hm_name name;
-    hm_buf_printf(&text, "%.*s-nginx", HM_TEXT(machine));
-    if (hm_name_set(&name, (const char *)machine.data, machine.size)) {
+    hm_buf_printf(&text, "%.*s-nginx", HM_TEXT(subject));
+    if (hm_name_set(&name, (const char *)subject.data, subject.size)) {
         clear_failure(history, &name);
+        mark_service_updated(history, &name, index);
     }
     if (hm_name_set(&name, (const char *)text.data, text.size)) {
         clear_failure(history, &name);
@@ -92,7 +100,7 @@ static void apply_event(struct hm_node_history *history, const struct hm_event *
                         const struct hm_message *body)
 {
     if (body->kind == HM_MSG_user_event && hm_text_is(body->user_event.name, HM_FORGET_EVENT)) {
-        forget_machine(history, body->user_event.data);
+        forget_name(history, body->user_event.data, event->index);
         return;
     }
     hm_event_hosts_learn(&history->names, body);

@@ -82,9 +82,10 @@ const struct hm_command hm_command_forget = {
     .name = "forget",
     .listed_before = "doctor",
     .words = "NAME",
-    .help = "stop reporting a permanently lost machine as down",
+    .help = "stop reporting a permanently lost machine or service",
     .doc = "Stop reporting the failed machine NAME and its services as down in the web UI and in "
-           "`hivemind services`. Otherwise, they are reported for a day.",
+           "`hivemind services`. Otherwise, they are reported for a day. NAME can also be a "
+           "service that lost its last host.",
     .alone = true,
     .example = "srv-3",
     .run = run_role,

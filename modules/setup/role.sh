@@ -122,8 +122,16 @@ list)
     exit
     ;;
 forget)
+    if hivemind services 2>&1 | sed -n 's/^.*services that lost their last host: \(.*\)\.$/\1/p' | tr -s ', ' '\n' | grep -qixF -- "$1"; then
+        hivemind emit hivemind.forget "$1" >/dev/null && echo "service $1 is no longer reported as down"
+        exit
+    fi
     if hivemind members --all | awk '{ print $1 }' | grep -qix "$1"; then
-        fail "cannot forget $1: it is still a member. To remove it from the cluster, run \`hivemind leave\` on that machine."
+        # A machine that was reinstalled or replaced under the same name may lack its former services.
+        hivemind events --host "$1" --format json | grep -qE '"member_(failed|stopped)"' ||
+            fail "cannot forget $1: it is still a member. To remove it from the cluster, run \`hivemind leave\` on that machine."
+        hivemind emit hivemind.forget "$1" >/dev/null && echo "$1 is a member again; its former services are no longer reported as down"
+        exit
     fi
     [ -n "$(hivemind events --host "$1")" ] || fail "machine $1 not found in the recent events. Run \`hivemind events\` to see the machine names."
     hivemind emit hivemind.forget "$1" >/dev/null && echo "$1 is no longer reported as missing"

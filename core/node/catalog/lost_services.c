@@ -32,9 +32,10 @@ void hm_lost_services_remove(struct hm_lost_services *lost, const struct hm_host
     }
 }
 
-void hm_lost_services_forget(struct hm_lost_services *lost, const struct hm_name *host)
+void hm_lost_services_forget(struct hm_lost_services *lost, const struct hm_name *name)
 {
-    HM_FILTER(lost->items, lost->count, one, !hm_name_equal_nocase(&one->host, host));
+    HM_FILTER(lost->items, lost->count, one, !hm_name_equal_nocase(&one->host, name));
+    remove_service(lost, name);
 }
 
 void hm_lost_services_fini(struct hm_lost_services *lost)

@@ -22,6 +22,6 @@ void hm_lost_services_add(struct hm_lost_services *lost, const struct hm_name *h
                           uint64_t failed_at);
 /* Removes the services in `config` from the list, because a host provides them again. */
 void hm_lost_services_remove(struct hm_lost_services *lost, const struct hm_host_config *config);
-/* Removes the services whose last host was `host`. */
-void hm_lost_services_forget(struct hm_lost_services *lost, const struct hm_name *host);
+/* Removes the service `name`, and the services whose last host was `name`. */
+void hm_lost_services_forget(struct hm_lost_services *lost, const struct hm_name *name);
 void hm_lost_services_fini(struct hm_lost_services *lost);

@@ -96,6 +96,28 @@ def test_returning_host_replaces_no_other_host():
         observer.expect(("node_failed", "h2"))
 
 
+def test_forget_services_of_a_replaced_machine():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+
+        def forget(name):
+            return hivemind("forget", name, env={"HIVEMIND_SOCKET": str(observer.node.socket)})
+
+        services = "services: [{name: db, port: 1}, {name: mail, port: 2}]\n"
+        host = observer.add("h1", "host", services)
+        until("both services are registered", lambda: len(observer.node.json("services")) == 2)
+        assert forget("h1").returncode != 0 and forget("db").returncode != 0
+        host.kill()
+        observer.expect(("service_down", "db"), ("service_down", "mail"), ("node_failed", "h1"))
+        host.file.write_text(host.text.replace(services, ""))
+        until("h1 is a member again", host.start().is_healthy)
+        observer.expect(("service_down", "db"), ("service_down", "mail"))
+        assert (done := forget("db")).returncode == 0, done
+        observer.expect(("service_down", "mail"))
+        assert (done := forget("h1")).returncode == 0, done
+        observer.expect()
+
+
 def test_last_dns_server_fails():
     with Cluster() as cluster:
         observer = Observer(cluster)
