@@ -20,6 +20,7 @@ static const struct {
     [HM_PROBLEM_ROLE_FAILING] = {"role_failing", CRITICAL},
     [HM_PROBLEM_ROLE_DOWN] = {"role_down", CRITICAL},
     [HM_PROBLEM_SERVICE_DOWN] = {"service_down", CRITICAL},
+    [HM_PROBLEM_ROUTE_BROKEN] = {"route_broken", CRITICAL},
     [HM_PROBLEM_MODULE_CRITICAL] = {NULL, CRITICAL}, /* the module names the kind */
     [HM_PROBLEM_NODE_WARNING] = {"node_warning", WARNING},
     [HM_PROBLEM_NODE_FAILED] = {"node_failed", WARNING},

@@ -4,6 +4,7 @@
 #include "core/base/words.h"
 #include "core/show/json.h"
 #include "core/wire/lost_services_text.h"
+#include "core/wire/site_settings.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,8 @@
 #define NAMED_MAX      4u /* maximum number of instances or nodes listed in one problem */
 #define LOST_NAMES_MAX 1024u
 #define REBOOT_MS      600000u /* a node that was shut down gets this long to return */
+
+#define REPLY_INSTANCES_MAX 65536u /* capacity of the message instances_reply */
 
 struct report {
     struct hm_problem_list list;
@@ -220,18 +223,29 @@ static void check_service(struct report *report, const struct hm_instance_view *
                            "hivemind services %s", name);
 }
 
+/* Returns true if the service has no instance and is not in the set `seen`, and adds it to that
+ * set. */
+static bool mark_missing_service(const struct report *report, json_t *seen,
+                                 const struct hm_name *service)
+{
+    const struct hm_instances_reply *all = &report->survey->services;
+    const struct hm_instance_view key = {.service = hm_name_lower(service)};
+    if (json_object_get(seen, key.service.text) ||
+        (all->instances_count &&
+         bsearch(&key, all->instances, all->instances_count, sizeof key, compare_instances))) {
+        return false;
+    }
+    json_object_set_new(seen, key.service.text, json_true());
+    return true;
+}
+
 /* Reports a service without instances, once. `host` is its last host; NULL: not known. */
 static void check_lost_service(struct report *report, json_t *seen, const struct hm_name *service,
                                const struct hm_failed_node *host)
 {
-    const struct hm_instances_reply *all = &report->survey->services;
-    const struct hm_instance_view key = {.service = *service};
-    if (json_object_get(seen, service->text) ||
-        (all->instances_count &&
-         bsearch(&key, all->instances, all->instances_count, sizeof key, compare_instances))) {
+    if (!mark_missing_service(report, seen, service)) {
         return;
     }
-    json_object_set_new(seen, service->text, json_true());
     hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
                         service->text);
     if (host) {
@@ -249,9 +263,8 @@ static void check_lost_service(struct report *report, json_t *seen, const struct
 
 /* The event log names the failed host, but may no longer retain that host's services. The catalog
  * lists the lost services, but only since its node started. Both sources are therefore needed. */
-static void check_lost_services(struct report *report)
+static void check_lost_services(struct report *report, json_t *seen)
 {
-    json_auto_t *seen = json_object();
     HM_EACH(report->failed, report->failed_count, node) {
         HM_EACH((*node)->services, (*node)->service_count, service) {
             if (!hm_node_history_is_service_updated(&report->survey->history, *node, service)) {
@@ -276,6 +289,31 @@ static void check_lost_services(struct report *report)
     }
 }
 
+/* Reports the routes of an instance whose target is not registered, once for each target. */
+static void check_routes(struct report *report, json_t *seen,
+                         const struct hm_instance_view *instance)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    uint32_t cursor = 0;
+    while (instance->vhosts_count &&
+           hm_tags_next(instance->tags, instance->tags_count, &cursor, tag)) {
+        const char *target = hm_path_route_service(tag);
+        struct hm_name service;
+        if (!target || !hm_name_set(&service, target, strlen(target)) ||
+            !mark_missing_service(report, seen, &service)) {
+            continue;
+        }
+        hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_BROKEN, instance->service.text,
+                            "a route of %.*s points to the unknown service %s",
+                            HM_TEXT(instance->vhosts->name), service.text);
+        hm_problem_set_detail(&report->list,
+                              "requests for that route get status 502. Register %s, or correct "
+                              "`%s` of service %s on %s",
+                              service.text, tag, instance->service.text, instance->host.text);
+        hm_problem_set_command(&report->list, NULL, "hivemind services");
+    }
+}
+
 static void check_services(struct report *report)
 {
     struct hm_instances_reply *all = &report->survey->services;
@@ -285,7 +323,13 @@ static void check_services(struct report *report)
     if (all->instances_count > 1) {
         qsort(all->instances, all->instances_count, sizeof *all->instances, compare_instances);
     }
-    check_lost_services(report);
+    json_auto_t *missing = json_object();
+    check_lost_services(report, missing);
+    if (all->instances_count < REPLY_INSTANCES_MAX) { /* a truncated list may lack the target */
+        HM_EACH(all->instances, all->instances_count, instance) {
+            check_routes(report, missing, instance);
+        }
+    }
     for (size_t first = 0, end = 0; first < all->instances_count; first = end) {
         while (end < all->instances_count &&
                compare_instances(&all->instances[first], &all->instances[end]) == 0) {

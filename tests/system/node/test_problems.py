@@ -118,6 +118,16 @@ def test_forget_services_of_a_replaced_machine():
         observer.expect()
 
 
+def test_route_to_an_unknown_service():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        host = observer.add("h1", "host", "services: [{name: shop, port: 1, vhosts: [shop.test], routes: [/a=API, /b=api, /c=Shop]}]\n")
+        observer.expect(("route_broken", "shop"))
+        assert "unknown service API" in observer.problems()[0]["title"]
+        assert host.ask("announce", "api", free_ports(1)[0]).returncode == 0
+        observer.expect()
+
+
 def test_last_dns_server_fails():
     with Cluster() as cluster:
         observer = Observer(cluster)
