@@ -6,6 +6,7 @@
 #include "core/wire/lost_services_text.h"
 #include "core/wire/site_settings.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -93,7 +94,7 @@ static void check_queries(struct report *report)
     static const char *const topics[HM_SURVEY_ROLES] = {
         [HM_SURVEY_STATUS] = "node status", [HM_SURVEY_CONTROL] = "control plane",
         [HM_SURVEY_MEMBERS] = "members",    [HM_SURVEY_SERVICES] = "services",
-        [HM_SURVEY_EVENTS] = "event log",
+        [HM_SURVEY_EVENTS] = "event log",   [HM_SURVEY_TOKENS] = "join tokens",
     };
     for (size_t step = 0; step < HM_SURVEY_ROLES; step++) {
         if (report->survey->errors[step]) {
@@ -339,6 +340,40 @@ static void check_services(struct report *report)
     }
 }
 
+/* ---- join tokens ---- */
+
+#define TOKEN_WARNING_MS (UINT64_C(30) * 24 * 3600 * 1000)
+
+/* Returns true for a long-lived token that has admitted machines and is meant to admit more, as in
+ * a machine image. A token for one permanent machine has served its purpose after the join. */
+static bool is_token_in_use(const struct hm_token_view *token)
+{
+    bool is_reusable = token->ephemeral || (token->offline && token->name.size == 0);
+    bool has_uses_left = token->uses == 0 || token->used < token->uses;
+    return is_reusable && has_uses_left && token->used > 0 && !hm_text_is(token->state, "revoked");
+}
+
+static void check_tokens(struct report *report)
+{
+    const struct hm_tokens_reply *all = &report->survey->tokens;
+    HM_EACH(all->tokens, all->tokens_count, token) {
+        if (!is_token_in_use(token) || token->until_ms > report->now_ms + TOKEN_WARNING_MS) {
+            continue;
+        }
+        char id[sizeof "01234567"];
+        snprintf(id, sizeof id, "%08x", token->token);
+        hm_problem_list_add(&report->list, HM_PROBLEM_TOKEN_EXPIRING, id, "join token %s %s at %s",
+                            id, token->until_ms > report->now_ms ? "expires" : "expired",
+                            HM_TIME_TEXT(token->until_ms));
+        hm_problem_set_detail(
+            &report->list,
+            "new machines cannot join with an expired token; members are not affected. Replace the "
+            "token in your images and token files, and then run `hivemind token revoke %s`",
+            id);
+        hm_problem_set_command(&report->list, NULL, "hivemind token list");
+    }
+}
+
 /* ---- modules ---- */
 
 static void check_modules(struct report *report)
@@ -373,6 +408,7 @@ json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_
     check_nodes(&report);
     check_roles(&report);
     check_services(&report);
+    check_tokens(&report);
     check_modules(&report);
     return hm_problem_list_finish(&report.list);
 }

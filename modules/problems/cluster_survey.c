@@ -79,6 +79,9 @@ static bool make_query(const struct hm_cluster_survey *survey, struct hm_message
     case HM_SURVEY_EVENTS:
         *query = HM_MSG(events_query, .from = survey->next_event);
         return reaches_control && !survey->errors[HM_SURVEY_MEMBERS];
+    case HM_SURVEY_TOKENS:
+        *query = HM_MSG(tokens_query);
+        return reaches_control && !survey->errors[HM_SURVEY_MEMBERS];
     case HM_SURVEY_ROLES:
         return make_role_query(survey, query);
     default:
@@ -144,7 +147,8 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
     static const enum hm_message_kind expected[HM_SURVEY_DONE] = {
         [HM_SURVEY_STATUS] = HM_MSG_status_reply,   [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
         [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
-        [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_ROLES] = HM_MSG_answer,
+        [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+        [HM_SURVEY_ROLES] = HM_MSG_answer,
     };
     HM_ASSERT(survey->step < HM_SURVEY_DONE);
     if (reply->kind != expected[survey->step]) {
@@ -177,6 +181,9 @@ void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
         if (record_events(survey, &reply->events_reply)) {
             return;
         }
+        break;
+    case HM_SURVEY_TOKENS:
+        survey->tokens = copy_reply(survey, reply).tokens_reply;
         break;
     default:
         if (check_status(survey, reply->answer.status, reply->answer.reason)) {

@@ -18,6 +18,7 @@ enum hm_survey_step {
     HM_SURVEY_MEMBERS,
     HM_SURVEY_SERVICES,
     HM_SURVEY_EVENTS,
+    HM_SURVEY_TOKENS,
     HM_SURVEY_ROLES, /* one query for each module that reports problems */
     HM_SURVEY_DONE,
 };
@@ -34,6 +35,7 @@ struct hm_cluster_survey {
     struct hm_members_reply members;
     struct hm_instances_reply services;
     struct hm_node_history history;
+    struct hm_tokens_reply tokens;
     struct hm_survey_role {
         struct hm_bytes reply;
         const char *error;               /* why the query failed; NULL: it did not fail */

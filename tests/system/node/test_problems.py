@@ -4,7 +4,7 @@ import json
 import socket
 import urllib.request
 
-from cluster import Cluster, free_ports, hivemind, main, until
+from cluster import Cluster, free_ports, hivemind, main, until, write_token
 
 
 class Observer:
@@ -125,6 +125,22 @@ def test_route_to_an_unknown_service():
         observer.expect(("route_broken", "shop"))
         assert "unknown service API" in observer.problems()[0]["title"]
         assert host.ask("announce", "api", free_ports(1)[0]).returncode == 0
+        observer.expect()
+
+
+def test_expiring_token():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        for name, options in ("h1", ["31d"]), ("h2", ["29d", "--uses", "1"]), ("h3", ["29d", "--name", "h3"]), ("h4", ["29d"]):
+            assert not observer.problems()
+            token = write_token(cluster.dir / f"{name}.token", cluster.dir / "root.key", "--roles", "host", "--expires", *options)
+            host = cluster.add(name, free_ports(1)[0], "host", f"join: [127.0.0.1:{observer.node.port}]\ntoken_file: {token}\n",
+                               admitted=False).start()
+            until(f"{name} is healthy", host.is_healthy)
+        token_id = until("the token is reported", observer.problems)[0]["subject"]
+        observer.expect(("token_expiring", token_id))
+        assert f"join token {token_id} expires" in hivemind("doctor", "-c", host.file).stdout
+        assert observer.node.ask("token revoke", token_id).returncode == 0
         observer.expect()
 
 
