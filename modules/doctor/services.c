@@ -139,6 +139,35 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
     }
 }
 
+static bool is_drained(const struct hm_instance *instance)
+{
+    return hm_bytes_equal(instance->reason, hm_bytes_of_text("draining"));
+}
+
+/* The suggested command selects only this instance, because another drained instance may be a
+ * faulty version that was rolled back. */
+static void note_drained_instance(struct hm_doctor *doctor, const struct hm_instance *drained)
+{
+    const char *service = drained->service.text;
+    bool is_service_served = false;
+    bool shares_port = false;
+    HM_EACH(doctor->services.instances, doctor->services.instances_count, other) {
+        if (other != drained && hm_name_equal_nocase(&other->service, &drained->service)) {
+            is_service_served |= other->served && !is_drained(other);
+            shares_port |= hm_name_equal(&other->host, &drained->host) &&
+                           other->addr.port == drained->addr.port;
+        }
+    }
+    hm_doctor_note(doctor,
+                   "service %s is drained at %s; %s. If this instance should receive requests "
+                   "again, run `hivemind undrain %s %u%s%s`",
+                   service, HM_ADDR_TEXT(&drained->addr),
+                   is_service_served ? "other instances receive its requests"
+                                     : "no other instance receives its requests",
+                   service, drained->addr.port, shares_port ? " --address " : "",
+                   shares_port ? HM_IP_TEXT(&drained->addr) : "");
+}
+
 /* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
 static void check_local_instances(struct hm_doctor *doctor, const char *host, json_t *faulty)
 {
@@ -167,13 +196,10 @@ static void check_local_instances(struct hm_doctor *doctor, const char *host, js
             } else {
                 hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
             }
-        } else if (is_own && hm_bytes_equal(instance->reason, hm_bytes_of_text("draining"))) {
+        } else if (is_own && is_drained(instance)) {
             if (!hm_doctor_has_problem(
                     doctor, "membership")) { /* otherwise its checks may not have started */
-                hm_doctor_note(doctor,
-                               "service %s is drained and receives no new requests until you run "
-                               "`hivemind undrain`",
-                               service);
+                note_drained_instance(doctor, instance);
             }
         } else if (is_own && instance->reason.size && instance->health != HM_HEALTH_PASSING) {
             hm_doctor_problem(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));

@@ -1,6 +1,7 @@
 """The list of cluster problems: `hivemind doctor` and GET /problems, which the web UI displays, agree."""
 
 import json
+import re
 import socket
 import urllib.request
 
@@ -142,6 +143,23 @@ def test_expiring_token():
         assert f"join token {token_id} expires" in hivemind("doctor", "-c", host.file).stdout
         assert observer.node.ask("token revoke", token_id).returncode == 0
         observer.expect()
+
+
+def test_advice_for_a_drained_instance_selects_only_that_instance():
+    with Cluster() as cluster, socket.create_server(("", 0)) as first, socket.create_server(("", 0)) as second:
+        host = Observer(cluster).add("h1", "host")
+        ports = [backend.getsockname()[1] for backend in (first, second)]
+        for instance in [ports[0]], [ports[1], "--address", "127.0.0.2"], [ports[1]]:
+            assert host.ask("announce", "web", *instance).returncode == 0
+        assert host.ask("drain", "web").returncode == 0
+        for count in 3, 2, 1:
+            def find_advice(expected=count):
+                commands = re.findall(r"`hivemind undrain(.*?)`", str(host.json("doctor")["notes"]))
+                return len(commands) == expected and commands[-1].split()
+
+            done = host.ask("undrain", *until(f"doctor has specific advice for {count} instances", find_advice))
+            assert done.returncode == 0, done
+        until("no instance is drained", lambda: "drained" not in str(host.json("doctor")["notes"]))
 
 
 def test_last_dns_server_fails():
