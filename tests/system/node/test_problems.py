@@ -5,7 +5,7 @@ import re
 import socket
 import urllib.request
 
-from cluster import Cluster, free_ports, hivemind, main, until, write_token
+from cluster import BUILD, Cluster, free_ports, hivemind, main, until, write_token
 
 
 class Observer:
@@ -102,7 +102,7 @@ def test_forget_services_of_a_replaced_machine():
         observer = Observer(cluster)
 
         def forget(name):
-            return hivemind("forget", name, env={"HIVEMIND_SOCKET": str(observer.node.socket)})
+            return hivemind("forget", name, env={"HIVEMIND_SOCKET": str(observer.node.socket), "PATH": f"{BUILD}/bin:/usr/bin:/bin"})
 
         services = "services: [{name: db, port: 1}, {name: mail, port: 2}]\n"
         host = observer.add("h1", "host", services)
