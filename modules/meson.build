@@ -106,7 +106,7 @@ essential_dependencies = []
 foreach name : essential_modules
   essential_dependencies += module_dependency[name]
 endforeach
-modules = declare_dependency(dependencies: essential_dependencies + [node])
+modules = declare_dependency(dependencies: essential_dependencies + [node, declare_dependency(link_with: io_lib)])
 
 # The program loads whatever is in build/modules, so remove the modules that an earlier configuration built.
 meson.add_postconf_script('sh', '-c', '''

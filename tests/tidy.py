@@ -72,7 +72,8 @@ FLOORS = {
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
     "modules/nginx": [ABI, "core/base", "ngx_hivemind/local_config.h"],
     "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
-    "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h"],
+    "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h",
+                     "core/io/netlink.h", "core/io/port_lookup.h", "core/io/socket_diag.h"],
     "modules/containers": [ABI, "core/base", "core/wire", "core/cli", "core/io", "core/machine", "modules/host"],
     "modules/static": [ABI, "core/cli", "modules"],
     "docs/examples": [],  # as somebody outside would write it: <hivemind/module.h>, <hivemind/log.h>

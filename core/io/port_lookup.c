@@ -1,11 +1,14 @@
 #include "core/io/port_lookup.h"
 
+#include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/io/directory_listing.h"
 #include "core/io/interface_addresses.h"
+#include "core/io/socket_diag.h"
 #include "core/io/text_file.h"
 
 #include <hivemind/module.h>
+#include <hivemind/system.h>
 
 #include <errno.h>
 #include <inttypes.h>
@@ -18,7 +21,12 @@
 #define STATE_CLOSE  7 /* a UDP socket that is not connected */
 #define STATE_LISTEN 10
 
-#define TCP_LINE_BYTES 150 /* size of each line of /proc/net/tcp */
+#define TCP_LINE_BYTES 150  /* size of each line of /proc/net/tcp */
+#define UDP_READ_BYTES 4096 /* the kernel returns at most one page per read */
+
+/* The CPU time that hm_module_port_holder may use per period. */
+#define HOLDER_BUDGET_US 100000u
+#define HOLDER_PERIOD_MS 2000u
 
 /* Parses an address as /proc/net prints it: 32-bit words in host order. An IPv4-mapped address
  * becomes an IPv4 address. */
@@ -65,30 +73,76 @@ bool hm_port_lookup_parse(const char *line, struct hm_port_lookup_entry *out)
     return true;
 }
 
+/* Visits the selected sockets in the IPv4 and IPv6 tables of a /proc directory. Returns false if a
+ * table cannot be read. The IPv6 table is missing on a system without IPv6. */
+static bool read_proc_tables(const char *directory, const struct hm_socket_filter *filter,
+                             hm_socket_visitor *visit, void *context)
+{
+    bool is_finished = false;
+    for (int family = 4; family <= 6 && !is_finished; family += 2) {
+        char path[64];
+        char line[HM_PORT_LOOKUP_LINE_BYTES];
+        char buffer[UDP_READ_BYTES];
+        snprintf(path, sizeof path, "%s/%s%s", directory, filter->tcp ? "tcp" : "udp",
+                 family == 6 ? "6" : "");
+        FILE *file = fopen(path, "re");
+        if (file == NULL) {
+            return family == 6 && errno == ENOENT;
+        }
+        /* After the TCP listeners, the kernel searches a large hash table for connections, so avoid
+         * reading ahead. For UDP, every read walks the table from its start, so use large reads. */
+        setvbuf(file, buffer, _IOFBF, filter->tcp ? TCP_LINE_BYTES : sizeof buffer);
+        while (!is_finished && fgets(line, sizeof line, file)) {
+            struct hm_port_lookup_entry entry;
+            if (!hm_port_lookup_parse(line, &entry)) {
+                continue;
+            }
+            entry.tcp = filter->tcp;
+            if (entry.tcp && !entry.listens) {
+                break;
+            }
+            if ((entry.listens || filter->includes_connected) &&
+                entry.addr.port >= filter->port_min && entry.addr.port <= filter->port_max) {
+                is_finished = !visit(context, &entry);
+            }
+        }
+        (void)fclose(file);
+    }
+    return true;
+}
+
+struct entry_list {
+    struct hm_port_lookup_entry *entries;
+    size_t count;
+};
+
+static bool append_entry(void *context, const struct hm_port_lookup_entry *entry)
+{
+    struct entry_list *list = context;
+    if (list->count < HM_HELD_PORTS_MAX) {
+        list->entries[list->count++] = *entry;
+    }
+    return list->count < HM_HELD_PORTS_MAX;
+}
+
+static bool list_sockets(uint16_t port, bool tcp, struct entry_list *list)
+{
+    const struct hm_socket_filter filter = {
+        .tcp = tcp, .includes_connected = !tcp, .port_min = port, .port_max = port};
+    size_t initial_count = list->count;
+    if (hm_socket_diag_list(&filter, append_entry, list)) {
+        return true;
+    }
+    list->count = initial_count;
+    return read_proc_tables("/proc/net", &filter, append_entry, list);
+}
+
 bool hm_port_lookup_find(uint16_t port, struct hm_port_lookup_entry out[HM_HELD_PORTS_MAX],
                          size_t *count)
 {
-    static const char *const tables[] = {"/proc/net/udp", "/proc/net/udp6", "/proc/net/tcp",
-                                         "/proc/net/tcp6"};
-    bool is_read = false;
-    *count = 0;
-    for (size_t t = 0; t < HM_COUNT(tables); t++) {
-        char line[HM_PORT_LOOKUP_LINE_BYTES];
-        FILE *file = fopen(tables[t], "re");
-        while (file && *count < HM_HELD_PORTS_MAX && fgets(line, sizeof line, file)) {
-            struct hm_port_lookup_entry *held = &out[*count];
-            bool is_socket = hm_port_lookup_parse(line, held);
-            held->tcp = t > 1;
-            if (is_socket && held->tcp && !held->listens) {
-                break; /* the kernel lists listeners before all connections */
-            }
-            *count += is_socket && held->addr.port == port;
-        }
-        if (file) {
-            (void)fclose(file);
-            is_read = true;
-        }
-    }
+    struct entry_list list = {out, 0};
+    bool is_read = list_sockets(port, false, &list) && list_sockets(port, true, &list);
+    *count = list.count;
     return is_read;
 }
 
@@ -100,72 +154,101 @@ static bool serves_address(const struct hm_addr *held, const struct hm_addr *add
            (!is_own && held->port == addr->port && !hm_addr_is_loopback(held));
 }
 
-/* Marks the addresses that the sockets in this table serve. The kernel lists TCP listeners
- * first, and then scans a large hash table for connections, so reading stops at the first
- * connection or when all addresses are served. Returns false if the table cannot be read. A
- * missing table is not an error, because the system may lack an address family. */
-static bool mark_listening(const char *table, bool tcp, const struct hm_addr *addrs, size_t count,
-                           bool is_own, bool *out)
+struct port_search {
+    struct hm_diag_support diag;
+    const char *proc_directory;
+    bool is_own; /* the addresses of the queries are local addresses */
+    struct hm_port_query *queries;
+    size_t count;
+};
+
+static bool needs_protocol(const struct hm_port_query *query, bool tcp)
 {
-    char line[HM_PORT_LOOKUP_LINE_BYTES];
-    char buffer[TCP_LINE_BYTES];
-    struct hm_port_lookup_entry held;
-    FILE *file = fopen(table, "re");
-    if (file == NULL) {
-        return errno == ENOENT;
-    }
-    setvbuf(file, buffer, _IOFBF, sizeof buffer);
-    while (memchr(out, false, count) && fgets(line, sizeof line, file) != NULL) {
-        bool is_socket = hm_port_lookup_parse(line, &held);
-        if (is_socket && !held.listens && tcp) {
-            break;
-        }
-        for (size_t i = 0; is_socket && held.listens && i < count; i++) {
-            out[i] = out[i] || serves_address(&held.addr, &addrs[i], is_own);
-        }
-    }
-    (void)fclose(file);
-    return true;
+    return !query->is_open && !(tcp && query->udp_only);
 }
 
-/* Searches the socket tables (tcp, tcp6, udp and udp6) in a /proc directory for `addrs`. */
-static bool look_at_tables(const char *directory, const struct hm_addr *addrs, size_t count,
-                           bool is_own, bool *out)
+static bool mark_open_ports(void *context, const struct hm_port_lookup_entry *entry)
 {
-    static const char *const tables[] = {"tcp", "tcp6", "udp", "udp6"};
-    bool is_read = true;
-    memset(out, 0, count * sizeof *out);
-    for (size_t t = 0; t < 4 && is_read && memchr(out, false, count); t++) {
-        char path[64];
-        snprintf(path, sizeof path, "%s/%s", directory, tables[t]);
-        is_read = mark_listening(path, t < 2, addrs, count, is_own, out);
+    const struct port_search *search = context;
+    bool needs_more = false;
+    HM_EACH(search->queries, search->count, query) {
+        if (needs_protocol(query, entry->tcp)) {
+            query->is_open = HM_FIND(query->addrs, query->addr_count, addr,
+                                     serves_address(&entry->addr, addr, search->is_own)) != NULL;
+            needs_more = needs_more || !query->is_open;
+        }
     }
-    return is_read;
+    return needs_more;
+}
+
+/* Searches the listeners of one protocol, unless no query needs them. */
+static bool search_protocol(struct port_search *search, bool tcp)
+{
+    struct hm_socket_filter filter = {.tcp = tcp, .port_min = UINT16_MAX};
+    HM_EACH(search->queries, search->count, query) {
+        if (needs_protocol(query, tcp)) {
+            filter.port_min = (uint16_t)hm_min(filter.port_min, query->addrs[0].port);
+            filter.port_max = (uint16_t)hm_max(filter.port_max, query->addrs[0].port);
+        }
+    }
+    if (filter.port_min > filter.port_max) {
+        return true;
+    }
+    bool has_diag = tcp ? search->diag.tcp : search->diag.udp;
+    return (has_diag && hm_socket_diag_list(&filter, mark_open_ports, search)) ||
+           read_proc_tables(search->proc_directory, &filter, mark_open_ports, search);
+}
+
+bool hm_port_lookup_query(struct hm_diag_support diag, struct hm_port_query *queries, size_t count)
+{
+    /* Services share the address of their host. */
+    bool is_own = count && hm_route_is_own(&queries[0].addrs[0]);
+    struct port_search search = {diag, "/proc/net", is_own, queries, count};
+    return search_protocol(&search, true) && search_protocol(&search, false);
 }
 
 bool hm_port_lookup_scan(const struct hm_addr *addrs, size_t count, bool *out)
 {
-    /* Services share the address of their host. */
-    return look_at_tables("/proc/net", addrs, count, count && hm_route_is_own(&addrs[0]), out);
+    HM_AUTO_FREE struct hm_port_query *queries = hm_alloc(count + 1, sizeof *queries);
+    for (size_t i = 0; i < count; i++) {
+        queries[i] = (struct hm_port_query){.addrs = {addrs[i]}, .addr_count = 1};
+    }
+    bool is_read = hm_port_lookup_query((struct hm_diag_support){true, true}, queries, count);
+    for (size_t i = 0; i < count; i++) {
+        out[i] = queries[i].is_open;
+    }
+    return is_read;
 }
 
+/* sock_diag cannot query another network namespace without privileges. */
 bool hm_port_lookup_is_inside(int pid, uint16_t port)
 {
     /* An address reserved for documentation, which is never local. */
-    struct hm_addr addr = {.family = 4, .ip = {192, 0, 2, 1}, .port = port};
-    bool is_open;
+    struct hm_port_query query = {.addrs = {{.family = 4, .ip = {192, 0, 2, 1}, .port = port}},
+                                  .addr_count = 1};
     char directory[32];
     snprintf(directory, sizeof directory, "/proc/%d/net", pid);
-    return !look_at_tables(directory, &addr, 1, false, &is_open) || is_open;
+    struct port_search search = {.proc_directory = directory, .queries = &query, .count = 1};
+    if (search_protocol(&search, true) && search_protocol(&search, false)) {
+        return query.is_open;
+    }
+    return errno != ENOENT; /* ENOENT: the process has exited */
 }
 
-static bool has_open(const char *pid, const char *wanted)
+/* Returns the next entry, or NULL at the end or when the thread's CPU time reaches the limit. */
+static struct dirent *read_entry(DIR *directory, uint64_t cpu_limit_us)
+{
+    bool has_time = cpu_limit_us == UINT64_MAX || hm_thread_cpu_us() < cpu_limit_us;
+    return directory && has_time ? readdir(directory) : NULL;
+}
+
+static bool has_open(const char *pid, const char *wanted, uint64_t cpu_limit_us)
 {
     char path[64];
     bool found = false;
     snprintf(path, sizeof path, "/proc/%.20s/fd", pid);
     HM_LISTING(fds, opendir(path));
-    for (struct dirent *entry; fds && !found && (entry = readdir(fds)) != NULL;) {
+    for (struct dirent *entry; !found && (entry = read_entry(fds, cpu_limit_us)) != NULL;) {
         char target[64] = {0};
         ssize_t size = readlinkat(dirfd(fds), entry->d_name, target, sizeof target - 1);
         found = size > 0 && strcmp(target, wanted) == 0;
@@ -175,19 +258,25 @@ static bool has_open(const char *pid, const char *wanted)
 
 /* Prefers any other process to process 1, which may hold a copy of a service's socket for socket
  * activation. */
-int hm_port_lookup_pid(uint64_t inode)
+static int find_process(uint64_t inode, uint64_t cpu_limit_us)
 {
     char wanted[64];
     int found = 0;
     snprintf(wanted, sizeof wanted, "socket:[%" PRIu64 "]", inode);
     HM_LISTING(processes, inode != 0 ? opendir("/proc") : NULL);
     struct dirent *entry;
-    while (processes && found <= 1 && (entry = readdir(processes)) != NULL) {
-        if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9' && has_open(entry->d_name, wanted)) {
+    while (found <= 1 && (entry = read_entry(processes, cpu_limit_us)) != NULL) {
+        if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9' &&
+            has_open(entry->d_name, wanted, cpu_limit_us)) {
             found = atoi(entry->d_name);
         }
     }
     return found;
+}
+
+int hm_port_lookup_pid(uint64_t inode)
+{
+    return find_process(inode, UINT64_MAX);
 }
 
 void hm_port_lookup_program(int pid, char name[HM_PROGRAM_NAME_BYTES])
@@ -199,15 +288,35 @@ void hm_port_lookup_program(int pid, char name[HM_PROGRAM_NAME_BYTES])
     hm_utf8_make_plain(name, strlen(name)); /* sanitize the name, which any user can choose */
 }
 
+static int find_holder(const struct hm_addr *addr, bool tcp, uint64_t cpu_limit_us)
+{
+    struct hm_port_lookup_entry entries[HM_HELD_PORTS_MAX];
+    struct entry_list list = {entries, 0};
+    (void)list_sockets(addr->port, tcp, &list);
+    const struct hm_port_lookup_entry *found =
+        HM_FIND(entries, list.count, entry, hm_port_lookup_blocks(&entry->addr, addr));
+    return found ? find_process(found->inode, cpu_limit_us) : 0;
+}
+
+/* Modules call this function on the event loop, possibly for hundreds of addresses in a row, so
+ * all calls share one budget. */
 bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *out)
 {
+    static _Thread_local hm_ms period_end;
+    static _Thread_local uint64_t budget_us;
     char name[HM_PROGRAM_NAME_BYTES];
-    struct hm_port_lookup_entry held[HM_HELD_PORTS_MAX];
-    size_t count;
-    (void)hm_port_lookup_find(addr->port, held, &count);
-    const struct hm_port_lookup_entry *found =
-        HM_FIND(held, count, one, one->tcp == tcp && hm_port_lookup_blocks(&one->addr, addr));
-    int pid = found ? hm_port_lookup_pid(found->inode) : 0;
+    if (hm_now_ms() >= period_end) {
+        period_end = hm_now_ms() + HOLDER_PERIOD_MS;
+        budget_us = HOLDER_BUDGET_US;
+    }
+    uint64_t start_us = hm_thread_cpu_us();
+    int pid = budget_us ? find_holder(addr, tcp, start_us + budget_us) : 0;
+    uint64_t used_us = hm_thread_cpu_us() - start_us;
+    budget_us -= hm_min(budget_us, used_us);
+    if (pid == 0 && budget_us == 0) {
+        hm_buf_printf(out, "another process (see `ss -tuanp sport = %u`)", addr->port);
+        return true;
+    }
     if (pid == 0) {
         return false;
     }

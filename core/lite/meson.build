@@ -6,6 +6,7 @@ lite_sources = files('lease.c', 'address_monitor.c', 'lookup.c', 'options.c', 'm
   '../base/secrets.c', '../base/socket_address.c',
   '../base/status.c', '../base/utf8.c', '../io/unix_group.c', '../io/port_lookup.c', '../io/journald.c',
   '../io/text_file.c', '../io/key_file.c', '../io/process.c', '../io/interface_addresses.c', '../io/socket.c',
+  '../io/netlink.c', '../io/socket_diag.c',
   '../wire/message.c', '../wire/cluster_key.c', '../wire/node_key.c', '../wire/root_key.c', '../wire/seal.c')
 lite_link = ['-Wl,--gc-sections']
 lite_static = get_option('b_sanitize') == 'none' and not get_option('fuzz')

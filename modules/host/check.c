@@ -2,6 +2,7 @@
 
 #include "core/wire/check_tag.h"
 #include "modules/host/check_command.h"
+#include "modules/host/port_scanner.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +11,23 @@
 /* How long to wait for a killed command when its check is freed, to avoid leaving a zombie. It
  * usually takes less than 1 ms. */
 #define DYING_MS 20
+
+/* The range of the interval at which a running port scan is polled. */
+#define SCAN_POLL_MS_MIN 2u
+#define SCAN_POLL_MS_MAX 50u
+/* How long a restarted node waits for a scan, to avoid publishing an open port as closed. */
+#define FIRST_SCAN_WAIT_MS 200u
+/* Scans for ports that stay closed pause for this multiple of their CPU time, up to a limit. */
+#define RESCAN_PAUSE_FACTOR 500u
+#define RESCAN_PAUSE_MS_MAX 5000u
+
+/* The progress of a port check that is due. */
+enum port_step {
+    PORT_IDLE,
+    PORT_QUEUED,   /* waits for the next scan */
+    PORT_SCANNING, /* is part of the running scan */
+    PORT_DECIDED,  /* `listening` is up to date */
+};
 
 struct hm_check {
     struct hm_checks *checks;
@@ -29,6 +47,8 @@ struct hm_check {
     uint32_t fails;          /* number of consecutive failures */
     struct hm_probe *probe;  /* the running probe; NULL: none */
     bool is_result_pending;  /* see hm_check_request_result */
+    enum port_step port_step;
+    size_t query_index; /* position in the running scan, for PORT_SCANNING */
     /* The running command; NULL: none; never set together with `probe`. */
     struct hm_command_run *run;
     /* Descriptor from hm_command_cancel for a killed command that may still run; -1: none. */
@@ -223,7 +243,13 @@ void hm_check_plan_fini(struct hm_check_plan *plan)
 
 void hm_checks_init(struct hm_checks *checks, struct hm_module_ctx *ctx)
 {
-    *checks = (struct hm_checks){.ctx = ctx};
+    *checks = (struct hm_checks){.ctx = ctx, .scan_started_at = HM_NEVER};
+    checks->scanner = hm_module_io(ctx) ? hm_port_scanner_new() : NULL;
+}
+
+void hm_checks_fini(struct hm_checks *checks)
+{
+    hm_port_scanner_free(checks->scanner);
 }
 
 /* Returns the address to probe for a service at `service`. */
@@ -265,6 +291,7 @@ struct hm_check *hm_check_new(struct hm_checks *checks, const struct hm_check_pl
 
 static void cancel_check(struct hm_check *check)
 {
+    check->port_step = PORT_IDLE;
     if (check->probe) {
         hm_probe_cancel(check->probe);
         check->probe = NULL;
@@ -278,6 +305,11 @@ static void cancel_check(struct hm_check *check)
 static bool is_running(const struct hm_check *check)
 {
     return check->probe || check->run;
+}
+
+static bool waits_for_scan(const struct hm_check *check)
+{
+    return check->port_step == PORT_QUEUED || check->port_step == PORT_SCANNING;
 }
 
 /* Has the cancelled command ended? False: it hangs in the kernel, for example on a network file
@@ -320,13 +352,13 @@ static bool matches_plan(const struct hm_check *check, const struct hm_check_pla
 {
     const struct hm_check_plan *own = &check->plan;
     struct hm_addr to = addr_to_check(plan, addr);
-    return own->listens == plan->listens && own->reported == plan->reported &&
-           is_same_text(own->command, plan->command) && is_same_text(own->path, plan->path) &&
-           is_same_text(own->host, plan->host) && is_same_text(own->id, plan->id) &&
-           own->status == plan->status && own->tls == plan->tls &&
-           own->every_ms == plan->every_ms && own->timeout_ms == plan->timeout_ms &&
-           own->gone_ms == plan->gone_ms && own->fall == plan->fall && own->rise == plan->rise &&
-           hm_addr_equal(&check->addr, &to);
+    return own->listens == plan->listens && own->udp_only == plan->udp_only &&
+           own->reported == plan->reported && is_same_text(own->command, plan->command) &&
+           is_same_text(own->path, plan->path) && is_same_text(own->host, plan->host) &&
+           is_same_text(own->id, plan->id) && own->status == plan->status &&
+           own->tls == plan->tls && own->every_ms == plan->every_ms &&
+           own->timeout_ms == plan->timeout_ms && own->gone_ms == plan->gone_ms &&
+           own->fall == plan->fall && own->rise == plan->rise && hm_addr_equal(&check->addr, &to);
 }
 
 bool hm_check_is(const struct hm_check *check, const struct hm_check_plan *plan,
@@ -380,6 +412,7 @@ void hm_check_presume(struct hm_check *check, enum hm_health health)
 {
     for (; check; check = check->further) {
         if (check->health == HM_HEALTH_UNKNOWN) {
+            check->checks->awaits_scan |= check->plan.listens;
             check->health = check->plan.listens                    ? HM_HEALTH_FAILING
                             : check->reported >= HM_HEALTH_FAILING ? reported_health(check)
                                                                    : health;
@@ -411,7 +444,7 @@ static bool has_passed(const struct hm_check *check)
         return !check->waits;
     }
     /* A changed check inherits the service's health before its first run. */
-    bool is_confirmed = check->passes > 0 || check->plan.reported;
+    bool is_confirmed = (check->passes > 0 && !waits_for_scan(check)) || check->plan.reported;
     return check->health == HM_HEALTH_PASSING && is_confirmed && !check->waits;
 }
 
@@ -544,6 +577,7 @@ static void start_check(struct hm_check *check, hm_ms now)
 {
     const char *why;
     check->next_at = next_start(check, now);
+    check->port_step = PORT_IDLE;
     const struct hm_module_io *io = hm_module_io(check->checks->ctx);
     if (check->plan.reported) {
         check->next_at = ttl_expiry(check);
@@ -554,6 +588,10 @@ static void start_check(struct hm_check *check, hm_ms now)
         if (check->listening) {
             handle_result(check, true, "");
         }
+        return;
+    }
+    if (check->plan.udp_only) {
+        handle_result(check, false, "no UDP socket is listening on the port");
         return;
     }
     if (!has_ended(check, 0)) {
@@ -577,41 +615,97 @@ static void start_check(struct hm_check *check, hm_ms now)
     }
 }
 
-static bool is_to_look(const struct hm_check *check, hm_ms now)
+static bool is_due(const struct hm_check *check, hm_ms now)
 {
-    return check->plan.listens && !is_running(check) && now >= check->next_at;
+    return !is_running(check) && !waits_for_scan(check) && now >= check->next_at;
 }
 
-/* Scans the socket tables once for all port checks that are due. If the scan fails, nothing
- * changes. */
-static void look_at_ports(struct hm_checks *checks, hm_ms now)
+static struct hm_port_query build_port_query(const struct hm_check *check)
 {
-    const struct hm_module_io *io = hm_module_io(checks->ctx);
-    size_t count = 0;
-    for (const struct hm_check *check = checks->first; check; check = check->next) {
-        count += is_to_look(check, now);
+    struct hm_port_query query = {
+        .addrs = {check->addr}, .addr_count = 1, .udp_only = check->plan.udp_only};
+    if (hm_addr_same_ip(&check->addr, &check->checks->address)) {
+        query.addrs[query.addr_count] = check->checks->other_address;
+        query.addrs[query.addr_count++].port = check->addr.port;
     }
-    if (count == 0) {
+    return query;
+}
+
+/* Decides a port check by a lookup, or queues the check for a scan. */
+static void look_up_port(struct hm_check *check, hm_ms now)
+{
+    const struct hm_checks *checks = check->checks;
+    struct hm_port_query query = build_port_query(check);
+    bool is_open = hm_port_scanner_look_up(checks->scanner, &query);
+    bool is_about_to_fail = check->health == HM_HEALTH_PASSING && check->fails > 0;
+    bool is_awaited = check->waits || check->is_result_pending || checks->awaits_scan;
+    bool is_urgent = check->listening || is_about_to_fail || is_awaited;
+    if (!is_open && (is_urgent || now >= checks->rescan_at)) {
+        check->port_step = PORT_QUEUED;
+    } else {
+        check->port_step = PORT_DECIDED;
+        check->listening = is_open;
+    }
+}
+
+/* Starts one scan for all queued checks, unless a scan is running. */
+static void start_scan(struct hm_checks *checks, hm_ms now)
+{
+    struct hm_port_query *queries = NULL;
+    size_t count = 0;
+    if (checks->scan_started_at != HM_NEVER) {
         return;
     }
-    HM_AUTO_FREE struct hm_addr *addrs = hm_alloc(2 * count, sizeof *addrs);
-    HM_AUTO_FREE bool *listening = hm_alloc(2 * count, sizeof *listening);
-    size_t at = 0;
-    for (const struct hm_check *check = checks->first; check; check = check->next) {
-        if (is_to_look(check, now)) {
-            bool has_other = hm_addr_same_ip(&check->addr, &checks->address);
-            addrs[at++] = check->addr;
-            addrs[at] = has_other ? checks->other_address : check->addr;
-            addrs[at++].port = check->addr.port;
+    for (struct hm_check *check = checks->first; check; check = check->next) {
+        if (check->port_step == PORT_QUEUED) {
+            check->port_step = PORT_SCANNING;
+            check->query_index = count;
+            HM_APPEND(queries, count) = build_port_query(check);
         }
     }
-    bool is_reported = io->listening && io->listening(addrs, 2 * count, listening);
-    at = 0;
+    if (count > 0) {
+        checks->scan_started_at = now;
+        hm_port_scanner_start(checks->scanner, queries, count);
+    }
+}
+
+/* Applies the results of a finished scan. After a failed scan, the previous results remain. */
+static void collect_scan(struct hm_checks *checks, hm_ms now)
+{
+    struct hm_port_scan scan;
+    uint32_t wait_ms = checks->awaits_scan ? FIRST_SCAN_WAIT_MS : 0;
+    if (checks->scan_started_at == HM_NEVER ||
+        !hm_port_scanner_collect(checks->scanner, wait_ms, &scan)) {
+        return;
+    }
+    if (checks->scan_started_at >= checks->rescan_at) { /* urgent scans do not extend a pause */
+        checks->rescan_at =
+            now + hm_min(scan.cpu_us * RESCAN_PAUSE_FACTOR / 1000, RESCAN_PAUSE_MS_MAX);
+    }
+    checks->scan_started_at = HM_NEVER;
     for (struct hm_check *check = checks->first; check; check = check->next) {
-        if (is_to_look(check, now)) {
-            check->listening = is_reported ? listening[at] || listening[at + 1] : check->listening;
-            at += 2;
+        if (check->port_step == PORT_SCANNING) {
+            check->port_step = PORT_DECIDED;
+            check->listening =
+                scan.queries ? scan.queries[check->query_index].is_open : check->listening;
         }
+    }
+}
+
+static void advance_port_checks(struct hm_checks *checks, hm_ms now)
+{
+    for (struct hm_check *check = checks->first; check; check = check->next) {
+        if (check->plan.listens && is_due(check, now)) {
+            look_up_port(check, now);
+        }
+    }
+    collect_scan(checks, now);
+    start_scan(checks, now);
+    collect_scan(checks, now);
+    checks->awaits_scan = false;
+    if (checks->scan_started_at != HM_NEVER) {
+        hm_ms interval_ms = now - checks->scan_started_at + SCAN_POLL_MS_MIN;
+        checks->scan_poll_at = now + hm_min(interval_ms, SCAN_POLL_MS_MAX);
     }
 }
 
@@ -620,13 +714,15 @@ bool hm_checks_tick(struct hm_checks *checks, hm_ms now)
     if (!hm_module_io(checks->ctx)) {
         return false;
     }
-    look_at_ports(checks, now);
     for (struct hm_check *check = checks->first; check; check = check->next) {
         if (is_running(check) && now >= check->deadline) {
             cancel_check(check);
             handle_result(check, false, "timed out");
         }
-        if (!is_running(check) && now >= check->next_at) {
+    }
+    advance_port_checks(checks, now);
+    for (struct hm_check *check = checks->first; check; check = check->next) {
+        if (is_due(check, now)) {
             start_check(check, now);
         }
     }
@@ -643,7 +739,10 @@ hm_ms hm_checks_deadline(const struct hm_checks *checks)
     }
     for (const struct hm_check *check = checks->first; check; check = check->next) {
         hm_ms at = is_running(check) ? check->deadline : check->next_at;
-        soonest = hm_min(at, soonest);
+        soonest = waits_for_scan(check) ? soonest : hm_min(at, soonest);
+    }
+    if (checks->scan_started_at != HM_NEVER) {
+        soonest = hm_min(checks->scan_poll_at, soonest);
     }
     return soonest;
 }

@@ -19,6 +19,7 @@ struct hm_check_plan {
     uint32_t gone_ms;           /* deregister the service after failing this long; 0: never */
     struct hm_check_plan *next; /* the service's next check, or NULL; all must pass */
     bool listens;               /* look up the port in the kernel's socket tables */
+    bool udp_only;              /* with `listens`: ignore TCP sockets */
     const char *command;        /* command for /bin/sh; NULL: an HTTP request or a TCP connection */
     const char *path;           /* path of an HTTP request; NULL: a TCP connection */
     bool tls;                   /* HTTPS instead of HTTP */
@@ -41,6 +42,11 @@ struct hm_checks {
     struct hm_addr address, other_address;
     uint32_t made; /* number of checks created so far */
     bool changed;  /* the health of a check has changed since hm_checks_tick last reported it */
+    struct hm_port_scanner *scanner; /* NULL in the simulator */
+    hm_ms scan_started_at;           /* start of the running port scan; HM_NEVER: none */
+    hm_ms scan_poll_at;              /* when to check whether the running scan has finished */
+    hm_ms rescan_at;  /* earliest time to scan again for ports that are already closed */
+    bool awaits_scan; /* hm_check_presume was called, so the next tick waits for its scan */
 };
 
 /* The setting `check` of a service. */
@@ -56,6 +62,8 @@ struct hm_check_plan hm_check_plan_copy(const struct hm_check_plan *plan);
 void hm_check_plan_fini(struct hm_check_plan *plan);
 
 void hm_checks_init(struct hm_checks *checks, struct hm_module_ctx *ctx);
+/* Waits for a running port scan, and frees the scanner. */
+void hm_checks_fini(struct hm_checks *checks);
 
 /* Checks `addr` from now on; `name` is for the log. Copies its arguments. Where there are no
  * sockets (in the simulator) the check never runs. */

@@ -436,6 +436,7 @@ static void fini_host(struct hm_module_ctx *ctx)
 {
     struct hm_host *host = hm_module_state(ctx);
     hm_host_settings_fini(&host->settings);
+    hm_checks_fini(&host->checks);
     hm_buf_fini(&host->passed);
     hm_buf_fini(&host->temporary);
     hm_buf_fini(&host->announced);

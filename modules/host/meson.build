@@ -12,6 +12,7 @@ module = {
     'extension.c',
     'health_waits.c',
     'host_role.c',
+    'port_scanner.c',
     'run_checks.c',
     'services.c',
     'settings.c',

@@ -57,6 +57,11 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service, co
     const char *host =
         is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* NUL-terminated */
     own->plan = plan ? hm_check_plan_copy(plan) : hm_check_plan_of_tags(service, host);
+    bool is_udp =
+        HM_FIND(copy->tags, copy->tags_count, tag, hm_name_is(&tag->name, HM_UDP_TAG)) != NULL;
+    for (struct hm_check_plan *check = &own->plan; check; check = check->next) {
+        check->udp_only = check->listens && is_udp;
+    }
     /* A custom address may belong to a container or another machine, so the default check cannot
      * work. */
     if (own->plan.listens && !hm_addr_is_none(&own->address)) {

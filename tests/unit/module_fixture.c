@@ -3,6 +3,7 @@
 #include "core/base/memory.h"
 #include "core/roles/host_calls.h"
 #include "core/wire/feature.h"
+#include "modules/host/port_scanner.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"
 
@@ -223,6 +224,47 @@ static bool listening(const struct hm_addr *addrs, size_t count, bool *out)
         out[i] = addrs[i].port == fixture_open_port && addrs[i].family == 4;
     }
     return true;
+}
+
+/* Replaces the port scanner of the host role. Lookups find nothing, so every check needs a scan. */
+struct hm_port_scanner {
+    struct hm_port_query *queries;
+};
+
+bool fixture_port_scan_hangs;
+
+struct hm_port_scanner *hm_port_scanner_new(void)
+{
+    return hm_alloc(1, sizeof(struct hm_port_scanner));
+}
+
+void hm_port_scanner_free(struct hm_port_scanner *scanner)
+{
+    hm_free(scanner ? scanner->queries : NULL);
+    hm_free(scanner);
+}
+
+bool hm_port_scanner_look_up(struct hm_port_scanner *, const struct hm_port_query *)
+{
+    return false;
+}
+
+void hm_port_scanner_start(struct hm_port_scanner *scanner, struct hm_port_query *queries,
+                           size_t count)
+{
+    hm_free(scanner->queries);
+    scanner->queries = queries;
+    HM_EACH(queries, count, query) {
+        bool is_open[2] = {false, false};
+        (void)listening(query->addrs, query->addr_count, is_open);
+        query->is_open = is_open[0] || is_open[1];
+    }
+}
+
+bool hm_port_scanner_collect(struct hm_port_scanner *scanner, uint32_t, struct hm_port_scan *out)
+{
+    *out = (struct hm_port_scan){.queries = scanner->queries};
+    return !fixture_port_scan_hangs;
 }
 
 void fixture_poll(struct hm_module_ctx *ctx, int also)

@@ -53,6 +53,8 @@ struct hm_module_ctx {
 
 /* The IPv4 port that the fixture reports as listening; 0: none. */
 extern uint16_t fixture_open_port;
+/* While this flag is set, the port scans of the host role do not finish. */
+extern bool fixture_port_scan_hangs;
 
 /* Initializes the context. Call the module's init and start afterwards. */
 void fixture_init(struct hm_module_ctx *ctx, const struct hm_module *module, bool with_io);

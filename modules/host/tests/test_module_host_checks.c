@@ -96,6 +96,28 @@ TEST(a_closed_port_has_failed)
     fixture_fini(&ctx);
 }
 
+TEST(a_slow_port_scan_is_not_a_failure)
+{
+    struct hm_module_ctx ctx;
+    uint16_t port = 0;
+    char expected[32];
+    close(listen_on(&port));
+    start(&ctx, NEEDED);
+    fixture_open_port = port;
+    announce(&ctx, "web", port);
+    look_for(&ctx, 400);
+    fixture_open_port = 0;
+    fixture_port_scan_hangs = true;
+    look_for(&ctx, 10000);
+    snprintf(expected, sizeof expected, "web:%u", port);
+    expect_services(&ctx, expected);
+    fixture_port_scan_hangs = false;
+    look_for(&ctx, 1700);
+    snprintf(expected, sizeof expected, "web:%u x", port);
+    expect_services(&ctx, expected);
+    fixture_fini(&ctx);
+}
+
 /* A closed port also fails after a reload that changes the address and therefore starts a new
  * check. */
 TEST(a_closed_port_has_failed_after_a_reload)
