@@ -125,7 +125,7 @@ static bool follow_interface(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_m
  * changes, which requires a quorum. */
 hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
-    const struct hm_vips *vips = hm_module_state(ctx);
+    struct hm_vips *vips = hm_module_state(ctx);
     bool is_lost = false;
     vip->is_paused = vip->is_paused || (vip->link.index && now > vip->renew_at + RENEW_MS);
     if (!vip->is_paused && (!vip->link.index || now >= vip->renew_at)) {
@@ -135,8 +135,11 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         if ((vip->is_paused || vip->is_claimed) && !vip->write) {
             hm_vip_write_record(ctx, vip, NULL);
         }
-        if (!vip->is_paused && hm_vip_set(vip->link.index, &vip->addr, LIFETIME_S) != 0) {
-            vip->link.index = 0;
+        if (!vip->is_paused) {
+            hm_vip_closer_cancel(&vips->closer, &vip->addr);
+            if (hm_vip_set(vip->link.index, &vip->addr, LIFETIME_S) != 0) {
+                vip->link.index = 0;
+            }
         }
         bool runs = vip->runner && !vip->is_paused && vip->index != HM_VIP_RESTORED;
         if (runs && now >= vip->run_at && (vip->runs_again || hm_vip_command_failed(vip))) {
@@ -176,6 +179,7 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 void hm_vip_handle_confirmation(struct hm_module_ctx *ctx, struct hm_vip *vip,
                                 enum hm_status status)
 {
+    struct hm_vips *vips = hm_module_state(ctx);
     if (status == HM_OK || (status != HM_CONFLICT && !vip->is_claimed)) {
         /* Not after a pause: the run could be delayed by a minute, and the VIP may have moved by
          * then. */
@@ -186,7 +190,7 @@ void hm_vip_handle_confirmation(struct hm_module_ctx *ctx, struct hm_vip *vip,
     } else if (!vip->is_paused) {
         hm_module_log(ctx, HM_LOG_WARN, "vip released", "addr=%s why=\"%s\"", vip->text,
                       hm_status_text(status));
-        hm_vip_remove_address(&vip->addr);
+        hm_vip_remove_address(&vips->closer, &vip->addr);
         vip->is_paused = true;
     }
 }
@@ -221,8 +225,10 @@ void hm_vip_on_claims(void *user, int)
                 vip->unanswered_since == HM_NEVER ? HM_NEVER : hm_module_now(ctx);
         } else if (!vip->is_claimed && memcmp(mac, vip->link.mac, sizeof received.mac) != 0 &&
                    /* the previous holder may claim it until its lifetime expires */
-                   hm_module_now(ctx) + ANNOUNCE_MS >= vip->announce_end + LIFETIME_S * 1000 &&
-                   !hm_vip_is_own_mac(mac)) { /* another local NIC may send ARP for the VIP */
+                   hm_module_now(ctx) + ANNOUNCE_MS >= vip->announce_end + LIFETIME_S * 1000) {
+            if (hm_vip_is_own_mac(mac)) { /* another local NIC may send ARP for the VIP */
+                return; /* the lookup is slow, so other packets wait for the next call */
+            }
             hm_module_log(ctx, HM_LOG_WARN, "vip is claimed by another machine", "addr=%s mac=%s",
                           vip->text, text);
             vip->is_claimed = true;
@@ -253,7 +259,7 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
 
 void hm_vip_release(struct hm_module_ctx *ctx, struct hm_vip *vip)
 {
-    const struct hm_vips *vips = hm_module_state(ctx);
+    struct hm_vips *vips = hm_module_state(ctx);
     uint32_t grace_s = (uint32_t)(hm_module_restart_grace(ctx) / 1000);
     struct service_search search = {ctx, vip->addr, false};
     struct hm_vip_ranking ranking =
@@ -264,7 +270,7 @@ void hm_vip_release(struct hm_module_ctx *ctx, struct hm_vip *vip)
     if (search.is_there) {
         (void)hm_vip_set(vip->link.index, &vip->addr, grace_s);
     } else {
-        hm_vip_remove_address(&vip->addr);
+        hm_vip_remove_address(&vips->closer, &vip->addr);
         hm_vip_broadcast(vips->fds, &vip->link, &vip->addr, HM_VIP_LEAVES);
     }
 }

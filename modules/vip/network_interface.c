@@ -33,74 +33,104 @@ bool hm_vip_read_link(struct hm_vip_link *link)
     return runs;
 }
 
-/* Returns true if hm_vip_set created this address. IPv6 VIPs have no label, but are deprecated. */
-static bool is_marked(const struct ifaddrs *at, const struct hm_addr *addr)
+struct local_address {
+    struct hm_addr addr;
+    unsigned prefix_bits;
+    unsigned index; /* of the interface */
+    bool is_marked; /* hm_vip_set created the address */
+};
+
+static struct local_address parse_address(const struct nlmsghdr *message)
 {
-    if (addr->family == 4) {
-        return strstr(at->ifa_name, HM_FLOATING_LABEL) != NULL;
-    }
-    char ip[33], line[128];
-    unsigned flags = 0;
-    for (size_t i = 0; i < 16; i++) {
-        snprintf(ip + 2 * i, 3, "%02x", addr->ip[i]);
-    }
-    FILE *list = fopen("/proc/net/if_inet6", "re");
-    if (!list) {
-        return true;
-    }
-    while (fgets(line, sizeof line, list)) {
-        if (strncmp(line, ip, 32) == 0) {
-            /* Match only a prefix of 128 (0x80) bits. */
-            (void)!sscanf(line, "%*s %*x 80 %*x %x", &flags);
+    const struct ifaddrmsg *body = NLMSG_DATA(message);
+    /* IPv6 VIPs have no label, but are deprecated. */
+    struct local_address local = {.prefix_bits = body->ifa_prefixlen,
+                                  .index = body->ifa_index,
+                                  .is_marked = body->ifa_prefixlen == 128 &&
+                                               body->ifa_flags & IFA_F_DEPRECATED};
+    size_t size = IFA_PAYLOAD(message);
+    for (const struct rtattr *at = IFA_RTA(body); RTA_OK(at, size); at = RTA_NEXT(at, size)) {
+        if (at->rta_type == IFA_LOCAL || (at->rta_type == IFA_ADDRESS && !local.addr.family)) {
+            local.addr.family = body->ifa_family == AF_INET ? 4 : 6;
+            memcpy(local.addr.ip, RTA_DATA(at), hm_min(RTA_PAYLOAD(at), sizeof local.addr.ip));
+        } else if (at->rta_type == IFA_LABEL) {
+            local.is_marked = strstr(RTA_DATA(at), HM_FLOATING_LABEL) != NULL;
         }
     }
-    fclose(list);
-    return flags & IFA_F_DEPRECATED;
+    return local;
+}
+
+/* Lists the local addresses of family 4 or 6. The caller frees `*out`. getifaddrs(3) is much
+ * slower, because it also reads the statistics of every interface. */
+static size_t list_addresses(uint8_t family, struct local_address **out)
+{
+    const struct {
+        struct nlmsghdr head;
+        struct ifaddrmsg body;
+    } request = {{sizeof request, RTM_GETADDR, NLM_F_REQUEST | NLM_F_DUMP},
+                 {.ifa_family = family == 4 ? AF_INET : AF_INET6}};
+    _Alignas(struct nlmsghdr) uint8_t reply[32768];
+    size_t count = 0;
+    ssize_t received;
+    HM_AUTO_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    *out = NULL;
+    (void)!send(fd, &request, sizeof request, 0);
+    while ((received = recv(fd, reply, sizeof reply, MSG_DONTWAIT)) > 0) {
+        size_t remaining = (size_t)received;
+        for (const struct nlmsghdr *at = (const void *)reply; NLMSG_OK(at, remaining);
+             at = NLMSG_NEXT(at, remaining)) {
+            if (at->nlmsg_type == RTM_NEWADDR) {
+                HM_APPEND(*out, count) = parse_address(at);
+            }
+        }
+    }
+    return count;
+}
+
+/* Selects the interface of `local` if that interface suits the VIP better than `best`. */
+static void consider_interface(const struct local_address *local, const struct hm_addr *vip,
+                               bool anywhere, struct hm_vip_link *best)
+{
+    bool is_inside = true;
+    bool is_first = true;
+    bool is_last = vip->family == 4; /* IPv6 has no broadcast */
+    for (unsigned i = 0; i < hm_addr_ip_bytes(vip); i++) {
+        unsigned remaining_bits = local->prefix_bits > 8 * i ? local->prefix_bits - 8 * i : 0;
+        uint8_t mask = (uint8_t)(0xff00u >> hm_min(remaining_bits, 8));
+        is_inside = is_inside && ((local->addr.ip[i] ^ vip->ip[i]) & mask) == 0;
+        is_first = is_first && (vip->ip[i] & ~mask) == 0;
+        is_last = is_last && (vip->ip[i] | mask) == 0xff;
+    }
+    unsigned bits = is_inside ? local->prefix_bits : 0;
+    /* The longest prefix wins, as in routing. */
+    bool is_better = best->index ? bits > best->bits : is_inside || anywhere;
+    bool is_tied = is_inside && bits == best->bits && local->index != best->index;
+    if (!(is_better || is_tied) || !hm_vip_read_link(&(struct hm_vip_link){local->index})) {
+        return;
+    }
+    best->is_tied = !is_better;
+    if (is_better) {
+        best->index = local->index;
+        best->bits = bits;
+        /* Point-to-point networks have no reserved addresses (RFC 3021, RFC 6164). */
+        best->is_edge = bits && (is_first || is_last) && bits + 1 < 8 * hm_addr_ip_bytes(vip);
+    }
 }
 
 bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_link *out)
 {
-    struct ifaddrs *all = NULL;
+    HM_AUTO_FREE struct local_address *addresses = NULL;
+    size_t count = list_addresses(vip->family, &addresses);
     *out = (struct hm_vip_link){0};
-    (void)!getifaddrs(&all);
-    for (const struct ifaddrs *at = all; at; at = at->ifa_next) {
-        struct hm_addr own = hm_socket_addr(at->ifa_addr);
-        struct hm_addr mask = hm_socket_addr(at->ifa_netmask);
-        bool is_vip = hm_addr_same_ip(&own, vip);
-        bool fits = own.family == vip->family && hm_addr_reach(&own) == HM_REACH_ROUTED &&
-                    at->ifa_flags & IFF_RUNNING && !is_vip;
-        bool is_first = true;
-        bool is_last = own.family == 4; /* IPv6 has no broadcast */
-        unsigned bits = 0;
-        bool is_inside = fits;
-        for (size_t i = 0; i < hm_addr_ip_bytes(vip); i++) {
-            is_inside = is_inside && ((own.ip[i] ^ vip->ip[i]) & mask.ip[i]) == 0;
-            is_first = is_first && (vip->ip[i] & ~mask.ip[i]) == 0;
-            is_last = is_last && (vip->ip[i] | mask.ip[i]) == 0xff;
-            bits += (unsigned)__builtin_popcount(mask.ip[i]);
-        }
-        /* The longest prefix wins, as in routing. */
-        fits = is_inside ? !out->index || bits > out->bits : fits && anywhere && !out->index;
-        bits = is_inside ? bits : 0;
-        if (fits || is_vip || is_inside) {
-            char name[IF_NAMESIZE];
-            snprintf(name, sizeof name, "%.*s", (int)strcspn(at->ifa_name, ":"), at->ifa_name);
-            unsigned index = if_nametoindex(name);
-            /* hm_vip_set labels the address with the interface's index if its name is too long. */
-            index = index ? index : (unsigned)strtoul(name, NULL, 10);
-            out->assigned_index = is_vip ? index : out->assigned_index;
-            out->is_own |= is_vip && !is_marked(at, vip);
-            out->is_tied |= is_inside && bits == out->bits && index != out->index;
-            out->is_tied &= !fits;
-            out->index = fits ? index : out->index;
-            out->bits = fits ? bits : out->bits;
-            /* Point-to-point networks have no reserved addresses (RFC 3021, RFC 6164). */
-            out->is_edge =
-                fits ? bits && (is_first || is_last) && bits + 1 < 8 * hm_addr_ip_bytes(vip)
-                     : out->is_edge;
+    HM_EACH(addresses, count, local) {
+        if (hm_addr_same_ip(&local->addr, vip)) {
+            out->assigned_index = local->index;
+            out->is_own |= !local->is_marked;
+        } else if (local->addr.family == vip->family &&
+                   hm_addr_reach(&local->addr) == HM_REACH_ROUTED) {
+            consider_interface(local, vip, anywhere, out);
         }
     }
-    freeifaddrs(all);
     return out->index && (anywhere || !out->is_own) && hm_vip_read_link(out);
 }
 
@@ -158,19 +188,19 @@ int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds)
     return -answer.error;
 }
 
-void hm_vip_remove_address(const struct hm_addr *vip)
+void hm_vip_remove_address(struct hm_vip_closer *closer, const struct hm_addr *vip)
 {
     struct hm_vip_link link;
     (void)hm_vip_find_link(vip, false, &link);
     if (link.is_own) {
         return;
     }
-    /* Before the address is removed, so that TCP resets can still be sent. */
-    hm_vip_end_connections(vip);
     if (link.assigned_index) {
+        /* Before the address is removed, so that TCP resets can still be sent. */
+        hm_vip_closer_run(closer, vip);
         (void)hm_vip_set(link.assigned_index, vip, 0);
-        hm_vip_end_connections(vip); /* connections accepted in the meantime */
     }
+    hm_vip_closer_enqueue(closer, vip);
 }
 
 /* ---- claims ---- */

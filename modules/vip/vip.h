@@ -52,12 +52,33 @@ bool hm_vip_read_link(struct hm_vip_link *link);
 /* Assigns the address to the interface for `seconds`, or removes it if `seconds` is 0. Returns 0
  * or an errno value, such as EPERM without CAP_NET_ADMIN. */
 int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds);
+
+/* Closes the connections of released VIPs. That takes seconds for many connections, so a thread
+ * does most of the work. Initialize `lock`, and zero the other fields. */
+struct hm_vip_closer {
+    uint64_t budget_us; /* CPU time that the node's thread may still use before `period_end` */
+    hm_ms period_end;
+    pthread_t thread;
+    bool has_thread;      /* the thread has not been joined */
+    pthread_mutex_t lock; /* protects the fields below */
+    bool is_running;      /* the thread will process `queue` */
+    struct hm_addr *queue;
+    size_t queue_count;
+    struct hm_addr current; /* the VIP that the thread is processing; zero after a cancellation */
+};
+
 /* Removes the VIP from this machine and closes its TCP connections, which would otherwise hang
  * for up to 15 minutes. Never removes a regular local address, which a forged record may
  * specify. */
-void hm_vip_remove_address(const struct hm_addr *vip);
-/* Closes the TCP connections whose local address is the VIP. */
-void hm_vip_end_connections(const struct hm_addr *vip);
+void hm_vip_remove_address(struct hm_vip_closer *closer, const struct hm_addr *vip);
+/* Closes the TCP connections whose local address is the VIP, as far as the CPU budget permits. */
+void hm_vip_closer_run(struct hm_vip_closer *closer, const struct hm_addr *vip);
+/* Closes all these connections in the background. */
+void hm_vip_closer_enqueue(struct hm_vip_closer *closer, const struct hm_addr *vip);
+/* Stops closing the connections of a VIP. Call this before the VIP is assigned again. */
+void hm_vip_closer_cancel(struct hm_vip_closer *closer, const struct hm_addr *vip);
+/* Waits until the queue is processed, and frees it. */
+void hm_vip_closer_fini(struct hm_vip_closer *closer);
 /* Opens a TCP connection to `to` and closes it. Blocks for at most `timeout_ms`. Stores the local
  * address of the socket in `local`. Returns 0 or an errno value. */
 int hm_vip_connect(const struct hm_addr *to, uint32_t timeout_ms, struct hm_addr *local);
@@ -81,7 +102,7 @@ struct hm_vip_received {
     unsigned interface;
     bool leaves; /* a shutdown notice instead of a claim */
 };
-/* Returns true if a local interface has this MAC address. */
+/* Returns true if a local interface has this MAC address. Slow with many interfaces. */
 bool hm_vip_is_own_mac(const uint8_t mac[6]);
 /* Reads the next claim or shutdown notice, which may be from this machine. Returns false if none
  * is pending. Routed packets are ignored. */
@@ -144,6 +165,7 @@ struct hm_vips {
     bool lacks_capabilities; /* the process lacks the required capabilities */
     int fds[2];              /* IPv4 and IPv6 claim sockets, or -1 */
     struct hm_module_watch *watches[2];
+    struct hm_vip_closer closer;
     struct hm_vip *items;
     size_t count;
     struct hm_vip_request forwarded;

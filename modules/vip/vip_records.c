@@ -94,7 +94,8 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
         vip->runs_again = vip->runner != NULL;
         if (!hm_name_equal(&vip->holder, &vips->own)) {
             vip->link.index = 0;
-            hm_vip_remove_address(&vip->addr); /* the address may remain from before a restart */
+            hm_vip_remove_address(&vips->closer,
+                                  &vip->addr); /* the address may remain from before a restart */
             if (vip->runner && !hm_module_runner_is_busy(vip->runner)) {
                 hm_module_runner_free(vip->runner);
                 vip->runner = NULL;
@@ -123,7 +124,7 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx)
         struct hm_vip *vip = &vips->items[i - 1];
         if (!vip->is_there && (vip->index || !vip->token)) {
             if (vip->index) {
-                hm_vip_remove_address(&vip->addr);
+                hm_vip_remove_address(&vips->closer, &vip->addr);
             }
             hm_module_runner_free(vip->runner);
             hm_vip_reply(ctx, &vip->token, HM_OK, "{}", "removed VIP %s", vip->text);

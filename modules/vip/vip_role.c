@@ -114,6 +114,7 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     struct hm_vips *vips = hm_module_state(ctx);
     vips->command = section ? hm_conf_text(section, "command") : NULL;
     vips->fds[0] = vips->fds[1] = -1;
+    pthread_mutex_init(&vips->closer.lock, NULL);
     return HM_OK;
 }
 
@@ -156,6 +157,7 @@ static void on_fini(struct hm_module_ctx *ctx)
             close(vips->fds[i]);
         }
     }
+    hm_vip_closer_fini(&vips->closer);
     hm_free(vips->items);
 }
 

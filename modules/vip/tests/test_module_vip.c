@@ -209,7 +209,7 @@ int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds)
     return 0;
 }
 
-void hm_vip_remove_address(const struct hm_addr *vip)
+void hm_vip_remove_address(struct hm_vip_closer *, const struct hm_addr *vip)
 {
     (void)hm_vip_set(1, vip, 0);
 }
@@ -217,11 +217,6 @@ void hm_vip_remove_address(const struct hm_addr *vip)
 bool hm_vip_is_own_mac(const uint8_t mac[6])
 {
     return mac[0] == world.current->mac;
-}
-
-void hm_vip_end_connections(const struct hm_addr *vip)
-{
-    (void)vip;
 }
 
 bool hm_vip_open(int fds[2], bool receives)

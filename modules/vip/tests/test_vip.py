@@ -4,6 +4,7 @@ observer continuously sends ARP requests, to which every machine that holds the 
 import concurrent.futures
 import contextlib
 import json
+import pathlib
 import re
 import signal
 import socket
@@ -603,6 +604,34 @@ def test_a_long_name_of_the_interface():
         assert "10.8.0.100" in ip("address") and host.ask("vip remove", "10.8.0.100").returncode == 0
         assert "10.8.0.100" not in ip("address"), "it does not stay until its lifetime ends"
         assert "of a control node" in host.ask("vip add", "10.9.0.1", "--service", "web").stderr
+
+
+MANY_CONNECTIONS = f"""import resource, socket, sys
+limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+servers = [socket.create_server(("{VIP}", 0), backlog=128) for _ in range(min(150, limit // 110))]
+clients = [socket.create_connection(server.getsockname()) for server in servers for _ in range(100)]
+print("connected", flush=True)
+sys.stdin.read()
+"""
+
+
+def test_many_connections_are_closed_off_the_event_loop():
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        _, _, (host,) = begin(cluster, stack, 1)
+
+        def loop_cpu_s():
+            return int(pathlib.Path(f"/proc/{host.process.pid}/schedstat").read_text().split()[0]) / 1e9
+        until("the VIP is added", lambda: host.ask("vip add", VIP, "--service", "web").returncode == 0)
+        for _ in range(2):
+            clients = stack.enter_context(subprocess.Popen([*host.inside, sys.executable, "-c", MANY_CONNECTIONS],
+                                                           stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+            assert clients.stdout.readline()
+        start_s = loop_cpu_s()
+        remove(host, VIP)
+        assert loop_cpu_s() - start_s < 0.2, loop_cpu_s() - start_s
+        until("the connections are closed", lambda: not subprocess.check_output([*host.inside, "ss", "-Htn", "src", VIP]))
 
 
 def test_forged_records():
