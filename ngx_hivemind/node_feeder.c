@@ -2,6 +2,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
+#include "core/io/address_cache.h"
 #include "core/io/address_monitor.h"
 #include "core/io/loop_handles.h"
 #include "core/wire/message.h"
@@ -68,8 +69,8 @@ struct hm_feeder {
     struct own_record local_items;
     struct own_record public_address;
     struct hm_route_builder follow; /* changes of the catalog that are not in the table yet */
-    struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
-    uint64_t networks; /* checksum of the networks in `links` */
+    struct hm_address_cache *addresses;
+    uint64_t networks; /* checksum of the networks in `addresses` */
     bool ready;        /* the catalog is complete */
     bool stopped;
     bool ending;        /* the process is about to exit */
@@ -110,9 +111,11 @@ static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own
 {
     struct hm_route_builder *follow = &feeder->follow;
     follow->own = *own;
-    follow->links = feeder->links;
-    follow->link_count = hm_route_link_addrs(feeder->links);
-    uint64_t sum = HM_SUM(feeder->links, follow->link_count, link,
+    hm_address_cache_update(feeder->addresses);
+    const struct hm_link_list *links = hm_address_cache_list(feeder->addresses);
+    follow->links = links->items;
+    follow->link_count = links->count;
+    uint64_t sum = HM_SUM(follow->links, follow->link_count, link,
                           hm_hash_addr(&link->addr) + link->prefix_bits + link->inner);
     if (sum != feeder->networks) {
         feeder->networks = sum;
@@ -446,6 +449,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     struct hm_feeder *feeder = hm_alloc(1, sizeof *feeder);
     feeder->loop = loop;
     feeder->sink = *sink;
+    feeder->addresses = hm_address_cache_new();
     feeder->modules[0] = &role;
     feeder->counts = config->counts;
     feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};

@@ -18,7 +18,7 @@ BELOW_NODE = CORE[:5] + [ABI, "core/conf", "core/roles/host_calls.h"]
 ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
-IO = ["core/io/library_loader.h", "core/io/disk.h", "core/io/interface_addresses.h"]
+IO = ["core/io/library_loader.h", "core/io/disk.h", "core/io/interface_addresses.h", "core/io/address_cache.h"]
 DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/common"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "filters", "dnssec", "answers", "server", "settings",
                                       "axfr", "role", "commands")]

@@ -309,6 +309,9 @@ static void look_for_better(struct hm_address_monitor *roaming)
     bool here = (roaming->adopted.udp > 0 && roaming->own.kind == HM_ADDRESS_SOURCE_CONFIGURED) ||
                 hm_route_is_own(&roaming->own.addr);
     report_lost(roaming, here);
+    if (here && has_company(roaming) && roaming->own.kind > HM_ADDRESS_SOURCE_SPARE) {
+        return; /* the node keeps its address in any case, and listing the interfaces is slow */
+    }
     gather_interfaces(roaming, here, &known);
     struct hm_selected_address best = hm_address_selection_choose(&known.details);
     if (hm_addr_same_ip(&best.addr, &roaming->own.addr) && best.kind > roaming->own.kind) {

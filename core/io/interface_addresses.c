@@ -1,11 +1,12 @@
 #include "core/io/interface_addresses.h"
 
 #include "core/base/memory.h"
+#include "core/io/netlink.h"
 #include "core/io/socket.h"
 
+#include <errno.h>
 #include <glob.h>
 #include <hivemind/floating_address.h>
-#include <ifaddrs.h>
 #include <linux/ethtool.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
@@ -50,35 +51,6 @@ bool hm_route_default_source(uint8_t family, struct hm_addr *out)
            hm_route_source(&to, out);
 }
 
-size_t hm_route_gateways(struct hm_addr *out, size_t most)
-{
-    size_t count = 0;
-    for (uint8_t family = 4; family <= 6; family += 2) {
-        FILE *file =
-            fopen(family == 4 ? "/proc/self/net/route" : "/proc/self/net/ipv6_route", "re");
-        char line[256];
-        while (file && count < most && fgets(line, sizeof line, file)) {
-            uint32_t words[4] = {0}, prefix = 1;
-            if (family == 4) { /* the gateway is printed as a number in the machine's byte order */
-                (void)sscanf(line, "%*s %*x %x %*x %*d %*d %*d %x", words, &prefix);
-            } else {
-                (void)sscanf(line, "%*s %x %*s %*x %8x%8x%8x%8x", &prefix, words, words + 1,
-                             words + 2, words + 3);
-                HM_EACH(words, HM_COUNT(words), word) {
-                    *word = htonl(*word);
-                }
-            }
-            out[count] = (struct hm_addr){.family = family};
-            memcpy(out[count].ip, words, sizeof words);
-            count += prefix == 0 && !hm_addr_is_wildcard(&out[count]);
-        }
-        if (file) {
-            fclose(file);
-        }
-    }
-    return count;
-}
-
 bool hm_route_is_link_local(const struct hm_addr *addr)
 {
     return addr->family == 6 ? addr->ip[0] == 0xfe && (addr->ip[1] & 0xc0) == 0x80
@@ -92,41 +64,49 @@ bool hm_route_means_self(const char *host, const struct hm_addr *found)
 
 /* ---- interfaces ---- */
 
-static struct hm_addr address_of(const struct sockaddr *from)
+/* The attributes of an RTM_NEWADDR message. */
+struct assigned_address {
+    struct hm_addr addr;
+    const char *label; /* empty for IPv6 */
+};
+
+static struct assigned_address parse_address(const struct nlmsghdr *message)
 {
-    struct hm_addr addr = hm_socket_addr(from);
-    addr.port = 0;
-    return addr;
+    const struct ifaddrmsg *body = NLMSG_DATA(message);
+    struct assigned_address result = {.label = ""};
+    size_t size = IFA_PAYLOAD(message);
+    for (const struct rtattr *at = IFA_RTA(body); RTA_OK(at, size); at = RTA_NEXT(at, size)) {
+        /* If both attributes are present, IFA_ADDRESS may be the peer of a point-to-point link. */
+        if (at->rta_type == IFA_LOCAL || (at->rta_type == IFA_ADDRESS && !result.addr.family)) {
+            result.addr.family = body->ifa_family == AF_INET ? 4 : 6;
+            memcpy(result.addr.ip, RTA_DATA(at), hm_addr_ip_bytes(&result.addr));
+        } else if (at->rta_type == IFA_LABEL) {
+            result.label = RTA_DATA(at);
+        }
+    }
+    return result;
 }
 
-static uint8_t prefix_bits(const struct sockaddr *mask)
+/* Visits the addresses of a family, or of all families for AF_UNSPEC. getifaddrs(3) is much slower,
+ * because it also reads the statistics of every interface. */
+static void list_addresses(uint8_t family, hm_netlink_visitor *visit, void *context)
 {
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6;
-    const uint8_t *bytes = v6.sin6_addr.s6_addr;
-    size_t size = sizeof v6.sin6_addr;
-    if (!mask) {
-        return 0;
-    }
-    if (mask->sa_family == AF_INET) {
-        memcpy(&v4, mask, sizeof v4);
-        bytes = (const uint8_t *)&v4.sin_addr;
-        size = sizeof v4.sin_addr;
-    } else {
-        memcpy(&v6, mask, sizeof v6);
-    }
-    return (uint8_t)HM_SUM(bytes, size, one, __builtin_popcount(*one));
+    const struct {
+        struct nlmsghdr header;
+        struct ifaddrmsg body;
+    } request = {{sizeof request, RTM_GETADDR, NLM_F_REQUEST | NLM_F_DUMP}, {.ifa_family = family}};
+    HM_AUTO_CLOSE int fd = hm_netlink_open(NETLINK_ROUTE);
+    (void)hm_netlink_request(fd, &request.header, visit, context);
 }
 
 /* True for a bridge or dummy interface, whose addresses only reach this machine and what runs on
  * it. */
-static bool is_virtual(const char *interface)
+static bool is_virtual(int fd, const char *interface)
 {
     struct ethtool_drvinfo driver = {.cmd = ETHTOOL_GDRVINFO};
     struct ifreq request = {.ifr_data = (char *)&driver};
-    HM_AUTO_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     snprintf(request.ifr_name, sizeof request.ifr_name, "%s", interface);
-    bool known = fd >= 0 && ioctl(fd, SIOCETHTOOL, &request) == 0;
+    bool known = ioctl(fd, SIOCETHTOOL, &request) == 0;
     return known && (strcmp(driver.driver, "bridge") == 0 || strcmp(driver.driver, "dummy") == 0);
 }
 
@@ -142,23 +122,11 @@ static bool has_card(const char *interface)
     return has;
 }
 
-/* Returns the IFA_F_* flags of an IPv6 address, which getifaddrs does not provide. */
-static unsigned flags_of(const struct hm_addr *addr)
+static bool is_bridge(const char *interface)
 {
-    char ip[33] = "";
-    char found[33] = "";
-    unsigned flags = 0;
-    for (size_t i = 0; i < sizeof addr->ip; i++) {
-        snprintf(ip + 2 * i, 3, "%02x", addr->ip[i]);
-    }
-    FILE *file = addr->family == 6 ? fopen("/proc/self/net/if_inet6", "re") : NULL;
-    while (file && strcmp(ip, found) != 0 &&
-           fscanf(file, "%32s %*x %*x %*x %x %*s", found, &flags) == 2) {
-    }
-    if (file) {
-        fclose(file);
-    }
-    return strcmp(ip, found) == 0 ? flags : 0;
+    char path[64];
+    snprintf(path, sizeof path, "/sys/class/net/%s/bridge", interface);
+    return access(path, F_OK) == 0;
 }
 
 /* Returns true for an address with the marks that hivemind/floating_address.h defines. */
@@ -169,74 +137,141 @@ static bool is_floating(const char *label, const struct hm_link_addr *link, unsi
                                   : link->prefix_bits == 128 && flags & IFA_F_DEPRECATED;
 }
 
+/* Sets the fields that depend only on the interface. Returns false if it is down or gone. */
+static bool read_interface(int fd, unsigned index, struct hm_link_addr *out)
+{
+    struct ifreq request = {.ifr_ifindex = (int)index};
+    if (ioctl(fd, SIOCGIFNAME, &request) != 0 || ioctl(fd, SIOCGIFFLAGS, &request) != 0 ||
+        !(request.ifr_flags & IFF_UP)) {
+        return false;
+    }
+    *out = (struct hm_link_addr){
+        .tunnel = request.ifr_flags & IFF_POINTOPOINT,
+        .spare = !(request.ifr_flags & IFF_RUNNING) || is_virtual(fd, request.ifr_name),
+        .inner = !has_card(request.ifr_name),
+        .is_bridge = is_bridge(request.ifr_name),
+    };
+    memcpy(out->interface, request.ifr_name, sizeof out->interface);
+    return true;
+}
+
+struct link_listing {
+    int ioctl_fd;
+    struct hm_link_addr *links;
+    size_t count;
+    /* The interface of the previous address. The kernel groups addresses by interface. */
+    unsigned interface_index;
+    bool is_interface_up;
+    struct hm_link_addr interface;
+};
+
+static bool append_link(void *context, const struct nlmsghdr *message)
+{
+    struct link_listing *listing = context;
+    const struct ifaddrmsg *body = NLMSG_DATA(message);
+    if (body->ifa_family != AF_INET && body->ifa_family != AF_INET6) {
+        return true;
+    }
+    const struct assigned_address assigned = parse_address(message);
+    const struct hm_addr *addr = &assigned.addr;
+    if (hm_addr_is_none(addr) || hm_addr_is_loopback(addr) ||
+        (addr->family == 6 && hm_route_is_link_local(addr))) {
+        return true;
+    }
+    if (body->ifa_index != listing->interface_index) {
+        listing->interface_index = body->ifa_index;
+        listing->is_interface_up =
+            read_interface(listing->ioctl_fd, body->ifa_index, &listing->interface);
+    }
+    if (!listing->is_interface_up) {
+        return true;
+    }
+    unsigned flags = addr->family == 6 ? body->ifa_flags : 0;
+    struct hm_link_addr *link = &listing->links[listing->count++];
+    *link = listing->interface;
+    link->addr = *addr;
+    link->prefix_bits = body->ifa_prefixlen;
+    link->tunnel |= addr->family == 4 && link->prefix_bits == 32;
+    link->spare |= hm_route_is_link_local(addr);
+    link->passing =
+        flags & (IFA_F_TEMPORARY | IFA_F_DADFAILED | IFA_F_DEPRECATED | IFA_F_TENTATIVE);
+    link->is_floating = is_floating(assigned.label, link, flags);
+    return listing->count < HM_ROUTE_LINK_ADDRS_MAX;
+}
+
 size_t hm_route_link_addrs(struct hm_link_addr *out)
 {
-    struct ifaddrs *all = NULL;
-    size_t count = 0;
-    if (getifaddrs(&all) != 0) {
-        return 0;
-    }
-    for (const struct ifaddrs *at = all; at && count < HM_ROUTE_LINK_ADDRS_MAX; at = at->ifa_next) {
-        struct hm_addr addr = address_of(at->ifa_addr);
-        if (hm_addr_is_none(&addr) || !(at->ifa_flags & IFF_UP) || hm_addr_is_loopback(&addr) ||
-            (addr.family == 6 && hm_route_is_link_local(&addr))) {
-            continue;
-        }
-        unsigned flags = flags_of(&addr);
-        struct hm_link_addr *link = &out[count++];
-        *link = (struct hm_link_addr){
-            .addr = addr,
-            .prefix_bits = prefix_bits(at->ifa_netmask),
-            .tunnel = at->ifa_flags & IFF_POINTOPOINT ||
-                      (addr.family == 4 && prefix_bits(at->ifa_netmask) == 32),
-            .spare = !(at->ifa_flags & IFF_RUNNING) || hm_route_is_link_local(&addr) ||
-                     is_virtual(at->ifa_name),
-            .passing =
-                flags & (IFA_F_TEMPORARY | IFA_F_DADFAILED | IFA_F_DEPRECATED | IFA_F_TENTATIVE),
-        };
-        link->is_floating = is_floating(at->ifa_name, link, flags);
-        snprintf(link->interface, sizeof link->interface, "%.*s", (int)strcspn(at->ifa_name, ":"),
-                 at->ifa_name);
-        link->inner = !has_card(link->interface);
-    }
-    freeifaddrs(all);
-    return count;
+    HM_AUTO_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    struct link_listing listing = {.ioctl_fd = fd, .links = out};
+    list_addresses(AF_UNSPEC, append_link, &listing);
+    return listing.count;
+}
+
+/* Returns false if bind(2) proves that the IPv4 address is not local. Success proves nothing,
+ * because of ip_nonlocal_bind and broadcast addresses. */
+static bool may_be_local(const struct hm_addr *addr)
+{
+    const int on = 1;
+    struct sockaddr_in name = {.sin_family = AF_INET};
+    memcpy(&name.sin_addr, addr->ip, sizeof name.sin_addr);
+    HM_AUTO_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    (void)setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on);
+    return bind(fd, (struct sockaddr *)&name, sizeof name) == 0 || errno != EADDRNOTAVAIL;
+}
+
+struct address_search {
+    const struct hm_addr *addr;
+    bool is_found;
+};
+
+static bool compare_address(void *context, const struct nlmsghdr *message)
+{
+    struct address_search *search = context;
+    const struct assigned_address assigned = parse_address(message);
+    search->is_found = hm_addr_same_ip(&assigned.addr, search->addr);
+    return !search->is_found;
 }
 
 /* The source address of the route to a local address is that address, except for secondary IPv4
  * addresses, which use the primary address. The interfaces are therefore searched too. */
 bool hm_route_is_own(const struct hm_addr *addr)
 {
-    struct ifaddrs *all = NULL;
     struct hm_addr source;
     bool found = (addr->family == 4 && hm_addr_is_loopback(addr)) ||
                  (hm_route_source(addr, &source) && hm_addr_same_ip(&source, addr));
-    if (found || addr->family != 4 || getifaddrs(&all) != 0) {
+    if (found || addr->family != 4 || !may_be_local(addr)) {
         return found;
     }
-    for (const struct ifaddrs *at = all; at && !found; at = at->ifa_next) {
-        struct hm_addr own = address_of(at->ifa_addr);
-        found = hm_addr_same_ip(&own, addr);
-    }
-    freeifaddrs(all);
-    return found;
+    struct address_search search = {.addr = addr};
+    list_addresses(AF_INET, compare_address, &search);
+    return search.is_found;
 }
 
 /* ---- notifications ---- */
 
-int hm_route_watch(void)
+static int open_watch(uint32_t extra_groups)
 {
     const struct sockaddr_nl name = {
         .nl_family = AF_NETLINK,
         /* Not for routes: a router has thousands of them, which change all the time. */
-        .nl_groups = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR,
+        .nl_groups = RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | extra_groups,
     };
-    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK, NETLINK_ROUTE);
+    int fd = hm_netlink_open(NETLINK_ROUTE);
     if (fd >= 0 && bind(fd, (const struct sockaddr *)&name, sizeof name) != 0) {
         close(fd);
         fd = -1;
     }
     return fd;
+}
+
+int hm_route_watch(void)
+{
+    return open_watch(0);
+}
+
+int hm_route_watch_interfaces(void)
+{
+    return open_watch(RTMGRP_LINK);
 }
 
 void hm_route_watch_read(int fd)

@@ -16,6 +16,7 @@ struct hm_link_addr {
     bool tunnel;      /* a point-to-point link, such as a VPN */
     bool is_floating; /* a virtual IP address: another machine may have it soon */
     bool passing;     /* IPv6 only: temporary (RFC 8981), deprecated, or not usable yet */
+    bool is_bridge;
     char interface[16];
 };
 
@@ -24,13 +25,14 @@ struct hm_link_addr {
 bool hm_route_source(const struct hm_addr *to, struct hm_addr *out);
 /* Finds the source address of the default route for `family` 4 or 6. Returns false without one. */
 bool hm_route_default_source(uint8_t family, struct hm_addr *out);
-/* Lists up to `most` IPv4 and IPv6 default gateways, and returns their number. */
-size_t hm_route_gateways(struct hm_addr *out, size_t most);
+/* Lists up to `capacity` IPv4 and IPv6 default gateways, and returns their number. With more than
+ * 1,024 IPv6 routes, the gateways of inactive IPv6 default routes may be missing. */
+size_t hm_route_gateways(struct hm_addr *out, size_t capacity);
 /* Returns true if this machine has the address. An IPv6 address is ignored until duplicate
  * address detection has finished. */
 bool hm_route_is_own(const struct hm_addr *addr);
 /* Lists up to HM_ROUTE_LINK_ADDRS_MAX addresses in interface order, omitting loopback and
- * link-local IPv6 addresses. Returns their number. */
+ * link-local IPv6 addresses. Returns their number. To poll the list, use address_cache.h. */
 size_t hm_route_link_addrs(struct hm_link_addr *out);
 bool hm_route_is_link_local(const struct hm_addr *addr);
 
@@ -41,5 +43,7 @@ bool hm_route_means_self(const char *host, const struct hm_addr *found);
 /* Opens a descriptor (rtnetlink(7)) that becomes readable when an address is added or removed. -1:
  * not available, so the caller must poll. */
 int hm_route_watch(void);
+/* Like hm_route_watch, but also reports changes of interfaces, such as a lost carrier. */
+int hm_route_watch_interfaces(void);
 /* Reads the pending notices, so that the descriptor is readable only after the next change. */
 void hm_route_watch_read(int fd);

@@ -6,6 +6,8 @@
 #include "dns_processor/server/socket.h"
 #include "dns_processor/server/socket_handover.h"
 
+#include <hivemind/system.h>
+
 #include <string.h>
 
 #define LOOK_MS  1000u  /* interval for polling local addresses, such as new VIPs */
@@ -17,6 +19,8 @@
 #define HOLD_COPY_MS 500u
 /* How long to leave another DNS server's address free, in case that server is restarting. */
 #define RESTART_MS 30000u
+/* Closing an address waits for systemd. After this time, the next poll closes the others. */
+#define CLOSE_MS 50u
 
 struct refused {
     struct hm_addr addr;
@@ -26,6 +30,7 @@ struct refused {
 struct hm_dns_listen_addresses {
     /* Set if the configuration lists the addresses. Otherwise the machine's addresses are used. */
     bool configured;
+    struct hm_address_cache *machine;
     struct refused *refused; /* addresses that could not be opened */
     size_t refused_count;
     hm_ms fewer_since; /* since when an address of `dns->self` is missing, or HM_NEVER */
@@ -56,6 +61,11 @@ static enum hm_status start_server(struct hm_dns *dns, struct hm_buf *error)
     return hm_dns_server_start(&config, error, &dns->server);
 }
 
+static bool is_among(const struct hm_addr *list, size_t count, const struct hm_addr *addr)
+{
+    return HM_FIND(list, count, one, hm_addr_equal(one, addr)) != NULL;
+}
+
 /* Lists the addresses to listen on: the configured addresses, or else the machine's addresses,
  * or the node's address if that is a loopback address. */
 static size_t wanted_addresses(const struct hm_dns *dns, struct hm_addr **out)
@@ -68,17 +78,21 @@ static size_t wanted_addresses(const struct hm_dns *dns, struct hm_addr **out)
         return count;
     }
     if (!hm_addr_is_loopback(own)) {
-        return hm_dns_machine_addresses(HM_DNS_PORT, out);
+        const struct hm_link_list *machine = hm_address_cache_list(dns->listen_addresses->machine);
+        size_t count = hm_dns_machine_addresses(machine, HM_DNS_PORT, out);
+        struct hm_addr required = *own;
+        required.port = HM_DNS_PORT;
+        bool is_truncated = machine->count == HM_ROUTE_LINK_ADDRS_MAX;
+        if (is_truncated && !is_among(*out, count, &required)) {
+            count = hm_min(count, HM_ROUTE_LINK_ADDRS_MAX - 1);
+            (*out)[count++] = required;
+        }
+        return count;
     }
     *out = hm_alloc(1, sizeof **out);
     **out = *own;
     (*out)->port = HM_DNS_PORT;
     return 1;
-}
-
-static bool is_among(const struct hm_addr *list, size_t count, const struct hm_addr *addr)
-{
-    return HM_FIND(list, count, one, hm_addr_equal(one, addr)) != NULL;
 }
 
 static bool listens_at(const struct hm_dns_server *server, const struct hm_addr *addr)
@@ -123,7 +137,8 @@ static enum hm_status open_address(struct hm_dns *dns, struct refused *one, stru
 
 static void close_gone(struct hm_dns_server *server, const struct hm_addr *addresses, size_t count)
 {
-    for (size_t i = hm_dns_server_address_count(server); i-- > 0;) {
+    hm_ms deadline = hm_now_ms() + CLOSE_MS;
+    for (size_t i = hm_dns_server_address_count(server); i-- > 0 && hm_now_ms() < deadline;) {
         struct hm_addr addr = hm_dns_server_address(server, i);
         if (!is_among(addresses, count, &addr) && !hm_addr_equal(&addr, &loopback)) {
             hm_dns_server_close(server, i);
@@ -226,8 +241,8 @@ static bool update_reached(struct hm_dns *dns)
     struct hm_addr *fresh;
     size_t count;
     struct hm_addr *listen = list_addresses(dns->server, &count);
-    count =
-        hm_dns_reached(listen, count, listening->configured, hm_module_address(dns->ctx), &fresh);
+    count = hm_dns_reached(hm_address_cache_list(listening->machine), listen, count,
+                           listening->configured, hm_module_address(dns->ctx), &fresh);
     hm_free(listen);
     bool lost = !is_within(self->addresses, self->address_count, fresh, count);
     bool found = !is_within(fresh, count, self->addresses, self->address_count);
@@ -280,6 +295,7 @@ static enum hm_status start_listening(struct hm_dns *dns, struct hm_buf *error)
     }
     listening->configured = dns->settings.listen_count > 0;
     listening->fewer_since = HM_NEVER;
+    listening->machine = hm_address_cache_new();
     drop_others(dns);
     enum hm_status status = start_server(dns, error);
     if (status == HM_OK && !listening->configured) {
@@ -338,6 +354,7 @@ static void look_at_addresses(struct hm_dns *dns, hm_ms now)
         return;
     }
     listening->look_at = now + LOOK_MS;
+    hm_address_cache_update(listening->machine);
     if (!listening->configured || listening->refused_count) {
         HM_LOCAL(hm_buf, error);
         (void)follow_addresses(dns, &error);
@@ -408,6 +425,7 @@ static void report_status_fields(struct hm_dns *dns)
 
 static void end_listening(struct hm_dns *dns)
 {
+    hm_address_cache_free(dns->listen_addresses->machine);
     hm_free(dns->listen_addresses->refused);
     hm_free(dns->self.addresses);
 }

@@ -3,9 +3,7 @@
 #include "core/base/memory.h"
 #include "core/io/interface_addresses.h"
 
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 /* Sorts a list and removes duplicates. Returns the new length. */
 static size_t sort_unique(struct hm_addr *list, size_t count)
@@ -26,16 +24,15 @@ static bool is_on_loopback(const struct hm_link_addr *link)
     return strcmp(link->interface, "lo") == 0;
 }
 
-size_t hm_dns_machine_addresses(uint16_t port, struct hm_addr **out)
+size_t hm_dns_machine_addresses(const struct hm_link_list *machine, uint16_t port,
+                                struct hm_addr **out)
 {
-    struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
-    size_t all = hm_route_link_addrs(links);
     size_t count = 0;
-    *out = hm_alloc(all + 1, sizeof **out);
-    for (size_t i = 0; i < all; i++) {
-        links[i].addr.port = port;
-        (*out)[count] = links[i].addr;
-        count += !is_on_loopback(&links[i]);
+    *out = hm_alloc(machine->count + 1, sizeof **out);
+    HM_EACH(machine->items, machine->count, link) {
+        (*out)[count] = link->addr;
+        (*out)[count].port = port;
+        count += !is_on_loopback(link);
     }
     return sort_unique(*out, count);
 }
@@ -50,14 +47,12 @@ bool hm_dns_machine_has(const struct hm_addr *addr)
 
 /* Returns true for a bridge to local virtual machines or containers. A bridge that has the
  * node's address is treated as a regular interface. */
-static bool leads_inward(const struct hm_link_addr *links, size_t count, const char *interface,
+static bool leads_inward(const struct hm_link_list *machine, const struct hm_link_addr *link,
                          const struct hm_addr *own)
 {
-    char path[64];
-    snprintf(path, sizeof path, "/sys/class/net/%s/bridge", interface);
-    return access(path, F_OK) == 0 &&
-           !HM_FIND(links, count, one,
-                    strcmp(one->interface, interface) == 0 && hm_addr_same_ip(&one->addr, own));
+    return link->is_bridge && !HM_FIND(machine->items, machine->count, one,
+                                       strcmp(one->interface, link->interface) == 0 &&
+                                           hm_addr_same_ip(&one->addr, own));
 }
 
 struct reached {
@@ -75,25 +70,25 @@ static void add_reached(struct reached *reached, const struct hm_addr *addr,
 
 /* Adds the machine's addresses that `at` stands for: for a wildcard all of its family, otherwise
  * the address itself. */
-static void add_machine(struct reached *reached, const struct hm_addr *at,
-                        const struct hm_addr *own)
+static void add_machine(struct reached *reached, const struct hm_link_list *machine,
+                        const struct hm_addr *at, const struct hm_addr *own)
 {
     bool wildcard = hm_addr_reach(at) == HM_REACH_NONE;
-    struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
-    size_t count = hm_route_link_addrs(links);
-    for (size_t i = 0; i < count; i++) {
+    const struct hm_link_addr *links = machine->items;
+    for (size_t i = 0; i < machine->count; i++) {
         struct hm_addr addr = links[i].addr;
         addr.port = at->port;
         if (addr.family == at->family && (wildcard || hm_addr_same_ip(&addr, at)) &&
             !is_on_loopback(&links[i]) && !links[i].passing && !links[i].is_floating &&
-            !leads_inward(links, count, links[i].interface, own)) {
+            !leads_inward(machine, &links[i], own)) {
             add_reached(reached, &addr, own);
         }
     }
 }
 
-size_t hm_dns_reached(const struct hm_addr *listen, size_t count, bool configured,
-                      const struct hm_addr *own, struct hm_addr **out)
+size_t hm_dns_reached(const struct hm_link_list *machine, const struct hm_addr *listen,
+                      size_t count, bool configured, const struct hm_addr *own,
+                      struct hm_addr **out)
 {
     struct reached reached = {0};
     size_t kept = 0;
@@ -105,7 +100,7 @@ size_t hm_dns_reached(const struct hm_addr *listen, size_t count, bool configure
             add_reached(&reached, &addr, own);
         }
         if (wildcard || (!configured && !hm_addr_same_ip(&listen[i], own))) {
-            add_machine(&reached, &listen[i], own);
+            add_machine(&reached, machine, &listen[i], own);
         } else {
             add_reached(&reached, &listen[i], own);
         }

@@ -2,11 +2,13 @@
 #pragma once
 
 #include "core/base/ids.h"
+#include "core/io/address_cache.h"
 
 /* Lists the addresses of this machine's interfaces that are up, sorted, IPv4 first, each once, with
  * `port`. Without link-local addresses and those of the interface `lo`. Returns their number, at
  * most HM_ROUTE_LINK_ADDRS_MAX; the caller frees `out` with hm_free. */
-size_t hm_dns_machine_addresses(uint16_t port, struct hm_addr **out);
+size_t hm_dns_machine_addresses(const struct hm_link_list *machine, uint16_t port,
+                                struct hm_addr **out);
 /* Finds the addresses at which other machines reach the DNS server of a node with the address
  * `own`. They are sorted, unique, and have no port. Returns their number; the caller frees `out`
  * with hm_free.
@@ -17,8 +19,9 @@ size_t hm_dns_machine_addresses(uint16_t port, struct hm_addr **out);
  *  even if currently unassigned (DHCP, VRRP). Otherwise they are filtered as for a wildcard.
  * - 127.0.0.1 is included only if `own` is also a loopback address.
  * - Resolvers use port 53, so if the server listens there, other ports are omitted. */
-size_t hm_dns_reached(const struct hm_addr *listen, size_t count, bool configured,
-                      const struct hm_addr *own, struct hm_addr **out);
+size_t hm_dns_reached(const struct hm_link_list *machine, const struct hm_addr *listen,
+                      size_t count, bool configured, const struct hm_addr *own,
+                      struct hm_addr **out);
 /* Returns true if the machine has this address now, on any interface: anycast addresses are
  * usually on `lo`. Always true for loopback addresses and the wildcard. */
 bool hm_dns_machine_has(const struct hm_addr *addr);

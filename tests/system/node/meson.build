@@ -3,6 +3,7 @@ system_tests += [
   {'name': 'alerts', 'script': files('test_alerts.py')},
   {'name': 'backup', 'script': files('test_backup.py'), 'priority': 1},
   {'name': 'removal_brake', 'script': files('test_removal_brake.py')},
+  {'name': 'busy_machine', 'script': files('test_busy_machine.py')},
   {'name': 'cluster', 'script': files('test_cluster.py')},
   {'name': 'control', 'script': files('test_control.py')},
   {'name': 'events', 'script': files('test_events.py')},

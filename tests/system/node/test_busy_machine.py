@@ -1,0 +1,90 @@
+"""Tests that the work on a node's event loop does not grow with the sockets and interfaces of its machine. The tests
+measure CPU time, which does not depend on the load of the test machine."""
+
+import contextlib
+import ctypes
+import pathlib
+import resource
+import socket
+import subprocess
+import time
+
+from cluster import Cluster, main, until
+from rights import needs
+
+ADDRESS = "10.9.0.1"
+CLONE_NEWNET = 0x40000000
+LOOP_SHARE_MAX = 0.05  # of one core; leaves room for sanitizers
+
+
+def run_ip(*commands):
+    subprocess.run(["ip", "-batch", "-"], input="\n".join(commands), text=True, check=True)
+
+
+def enter_new_network():
+    """Moves this process to a new network namespace with the interfaces eth0 and eth1."""
+    needs("networks")
+    assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0
+    run_ip("link set lo up", "link add eth0 up type veth peer name eth1", "link set eth1 up", f"address add {ADDRESS}/24 dev eth0")
+
+
+def start_node(cluster, roles, text):
+    node = cluster.add("one", 9610, f"control, {roles}", "control: {bootstrap: true}\n" + text, host=ADDRESS).start()
+    until("the node is healthy", node.is_healthy)
+    return node
+
+
+def assert_idle_loop(node):
+    """Measures the CPU time of the node's main thread for two seconds."""
+    statistics = pathlib.Path(f"/proc/{node.process.pid}/schedstat")
+    start, start_ns = time.monotonic(), int(statistics.read_text().split()[0])
+    until("the measurement period ends", lambda: time.monotonic() >= start + 2)
+    share = (int(statistics.read_text().split()[0]) - start_ns) / 1e9 / (time.monotonic() - start)
+    assert share < LOOP_SHARE_MAX, f"the event loop uses {share:.1%} of a core"
+
+
+def has_instance(node, service, **fields):
+    return any(fields.items() <= instance.items() for instance in node.json("services", service) or [])
+
+
+def accepts_connections(address, port):
+    with socket.socket() as client:
+        return client.connect_ex((address, port)) == 0
+
+
+def test_closed_port_beside_many_udp_sockets():
+    enter_new_network()
+    limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (limit, limit))
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        node = start_node(cluster, "host", "services: [{name: stopped, port: 9001}]\n")
+        for _ in range(min(5000, limit - 100)):
+            stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)).connect((ADDRESS, 9))
+        assert_idle_loop(node)
+
+
+def test_udp_service_ignores_tcp_listener():
+    """The UDP socket is bound to an interface, so only a scan finds the socket."""
+    enter_new_network()
+    with Cluster() as cluster, socket.create_server(("", 5140)), socket.socket(type=socket.SOCK_DGRAM) as udp:
+        udp.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, b"eth0")
+        udp.bind(("", 5140))
+        node = start_node(cluster, "host", "services: [{name: logs, port: 5140, udp: true}, {name: any, port: 5140}]\n")
+        until("the UDP service passes", lambda: has_instance(node, "logs", health="passing"))
+        udp.close()
+        until("the UDP service is removed", lambda: has_instance(node, "logs", served=False))
+        assert has_instance(node, "any", served=True)
+
+
+def test_dns_server_with_many_addresses():
+    enter_new_network()
+    with Cluster() as cluster:
+        node = start_node(cluster, "dns", "dns: {threads: 1, zones: [{name: corp.internal}]}\n")
+        run_ip(*(f"address add 10.10.{i}.1/24 dev eth1" for i in range(150)))
+        until("the server listens on the new addresses", lambda: accepts_connections("10.10.149.1", 53))
+        until("the node is healthy", node.is_healthy)
+        assert_idle_loop(node)
+
+
+if __name__ == "__main__":
+    main()
