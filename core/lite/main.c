@@ -24,12 +24,23 @@
 #define EXIT_FAILED     1
 #define EXIT_SILENT     4
 
+/* A lookup of the --join names. While `has_thread` is set, the thread owns the later fields. */
+struct join_lookup {
+    pthread_t thread;
+    bool has_thread;
+    struct lite_join_name joins[LITE_JOIN_MAX]; /* a copy, in which the lookup stores its errors */
+    size_t join_count;
+    struct hm_addr addrs[LITE_TARGETS_MAX];
+    size_t addr_count;
+};
+
 struct lite {
     struct lite_options options;
     struct lite_lease lease;
     struct hm_sealer sealer;
     struct hm_key key; /* the cluster key */
     struct lite_socket socket;
+    struct join_lookup lookup;
     struct hm_buf config;
     struct hm_buf payload;
     struct hm_buf frame;
@@ -128,15 +139,44 @@ static void report_outage(const struct lite *lite)
     }
 }
 
-/* Resolves the --join names again, because their addresses may have changed. Skipped during the
- * withdrawal, which has a short deadline. */
-static void look_up(struct lite *lite)
+static void *run_lookup(void *context)
 {
-    struct hm_addr addrs[LITE_TARGETS_MAX];
-    if (!lite->lease.withdrawing) {
-        size_t count =
-            lite_look_up(lite->options.joins, lite->options.join_count, addrs, LITE_TARGETS_MAX);
-        lite_lease_set_joins(&lite->lease, addrs, count);
+    struct join_lookup *lookup = context;
+    lookup->addr_count =
+        lite_look_up(lookup->joins, lookup->join_count, lookup->addrs, LITE_TARGETS_MAX);
+    return NULL;
+}
+
+static void apply_lookup(struct lite *lite)
+{
+    const struct join_lookup *lookup = &lite->lookup;
+    memcpy(lite->options.joins, lookup->joins, sizeof lite->options.joins);
+    lite_lease_set_joins(&lite->lease, lookup->addrs, lookup->addr_count);
+}
+
+/* Resolves the --join names again, because their addresses may have changed. Uses a thread, so that
+ * an unresponsive DNS server delays neither keepalives nor the withdrawal. */
+static void start_lookup(struct lite *lite)
+{
+    struct join_lookup *lookup = &lite->lookup;
+    if (lookup->has_thread || lite->lease.withdrawing) {
+        return;
+    }
+    lookup->has_thread = hm_thread_start(&lookup->thread, NULL, run_lookup, lookup) == 0;
+    if (!lookup->has_thread) {
+        run_lookup(lookup);
+        apply_lookup(lite);
+    }
+}
+
+/* Applies the result of a finished lookup, unless the client no longer needs other addresses. */
+static void collect_lookup(struct lite *lite)
+{
+    if (lite->lookup.has_thread && pthread_tryjoin_np(lite->lookup.thread, NULL) == 0) {
+        lite->lookup.has_thread = false;
+        if (!lite->lease.kept && !lite->lease.withdrawing) {
+            apply_lookup(lite);
+        }
     }
 }
 
@@ -174,7 +214,7 @@ static bool report_state_change(struct lite *lite, enum lite_news news, const st
         }
         *code = EXIT_SILENT;
         if (!lite->options.once) {
-            look_up(lite);
+            start_lookup(lite);
         }
         return lite->options.once;
     case LITE_WITHDRAWN:
@@ -261,6 +301,7 @@ static int keep_lease(struct lite *lite)
         if (stopping && !lite->lease.withdrawing && !lite_lease_withdraw(&lite->lease, now)) {
             return 0;
         }
+        collect_lookup(lite);
         hm_buf_clear(&lite->payload);
         bool sends = lite_lease_tick(&lite->lease, now, &lite->payload, &news);
         if (report_state_change(lite, news, &lite->lease.current, &code)) {
@@ -319,7 +360,10 @@ int main(int argc, char **argv)
     lite.lease.call >>= 2;
     lite.socket.watch_fd = hm_route_watch();
     lite_lookup_init();
-    look_up(&lite);
+    memcpy(lite.lookup.joins, lite.options.joins, sizeof lite.lookup.joins);
+    lite.lookup.join_count = lite.options.join_count;
+    run_lookup(&lite.lookup);
+    apply_lookup(&lite);
     lite_lease_start(&lite.lease, hm_now_ms());
     code = keep_lease(&lite);
     hm_sealer_fini(&lite.sealer);

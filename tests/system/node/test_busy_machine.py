@@ -9,7 +9,7 @@ import socket
 import subprocess
 import time
 
-from cluster import Cluster, main, until
+from cluster import BUILD, Cluster, main, until
 from rights import needs
 
 ADDRESS = "10.9.0.1"
@@ -84,6 +84,29 @@ def test_dns_server_with_many_addresses():
         until("the server listens on the new addresses", lambda: accepts_connections("10.10.149.1", 53))
         until("the node is healthy", node.is_healthy)
         assert_idle_loop(node)
+
+
+def test_lite_client_with_unresponsive_dns_server():
+    needs("mounts")
+    enter_new_network()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        dns_server, member = (stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2))
+        member.bind((ADDRESS, 9610))
+        member.settimeout(20)
+        configuration = cluster.dir / "resolv.conf"
+        configuration.write_text(f"nameserver {ADDRESS}\n")
+        lite = stack.enter_context(subprocess.Popen(
+            ["unshare", "-m", "sh", "-c", f'mount --bind {configuration} /etc/resolv.conf && exec "$@"', "sh",
+             "env", "RES_OPTIONS=timeout:30", BUILD / "bin" / "hivemind-lite", "--name", "camera", "--service", "video:80",
+             "--interval", "1", "--key", cluster.key, "--private-key", cluster.dir / "camera.key",
+             "--join", ADDRESS, "--join", "member.invalid"]))
+        stack.callback(lite.kill)
+        member.recv(2048)  # the first lookup has failed immediately, because port 53 was closed
+        dns_server.bind((ADDRESS, 53))
+        dns_server.settimeout(20)
+        dns_server.recv(512)
+        lite.terminate()
+        lite.wait(20)
 
 
 if __name__ == "__main__":
