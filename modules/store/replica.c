@@ -12,9 +12,11 @@
 #define AHEAD_MS 300000u
 
 #define PAGE_BYTES (HM_ROW_BYTES_MAX + (88u << 10)) /* maximum size of a pull response */
-/* Larger changes are announced without rows, and the peers pull them page by page. Peers pull
+/* Larger changes are announced without values, and the peers pull them page by page. Peers pull
  * every second, so a slower push would transfer the rows twice. */
 #define PUSH_BYTES         (128u << 10)
+#define SAMPLE_ROWS        16u    /* rows whose versions such an announcement contains */
+#define DISPUTE_MS         2000u  /* longer than a writer waits for acknowledgments */
 #define PAGE_ROWS          8192u  /* maximum number of rows scanned per pull response */
 #define CONTACT_TIMEOUT_MS 10000u /* time without contact until a peer is offline */
 #define NAMED_BYTES        200u   /* maximum bytes of a key shown in an error */
@@ -423,6 +425,26 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
     return fits ? HM_OK : HM_TOO_LARGE;
 }
 
+/* Reduces a push to an announcement, which a receiver never applies. The versions of the oldest
+ * changes remain, so that the receiver can verify that its pull has stored them. */
+static void reduce_to_announcement(struct hm_store_push *push, struct hm_arena *arena)
+{
+    struct hm_store_row *samples = hm_arena_alloc(arena, SAMPLE_ROWS, sizeof *samples);
+    struct hm_store_cell *cells = hm_arena_alloc(arena, SAMPLE_ROWS, sizeof *cells);
+    uint32_t count = 0;
+    HM_EACH(push->rows, push->rows_count, row) {
+        if (row->cells_count && count < SAMPLE_ROWS) {
+            cells[count] = row->cells[0];
+            cells[count].value = (struct hm_bytes){0};
+            samples[count] = (struct hm_store_row){row->key, &cells[count], 1};
+            count++;
+        }
+    }
+    push->after = push->time;
+    push->rows = samples;
+    push->rows_count = count;
+}
+
 uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *out)
 {
     struct hm_store_message message =
@@ -441,8 +463,7 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
     }
     if (!may_fit || out->size - before > PUSH_BYTES) {
         out->size = before;
-        message.store_push.after = message.store_push.time;
-        message.store_push.rows_count = 0;
+        reduce_to_announcement(&message.store_push, &replica->arena);
         hm_store_encode(out, &message);
     }
     return message.store_push.time;
@@ -451,8 +472,9 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
 /* ---- replication ---- */
 
 /* Merges the changes that this replica lacks. If a peer created a previously unknown row one
- * step (UNKNOWN_ROW_BITS) later, the fields written here are carried over into that incarnation. */
-static void apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
+ * step (UNKNOWN_ROW_BITS) later, the fields written here are carried over into that incarnation.
+ * Returns false, without changing the row, if the changes are invalid or too large. */
+static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
                               const struct hm_store_row *row)
 {
     const uint64_t step = UINT64_C(1) << UNKNOWN_ROW_BITS;
@@ -460,13 +482,15 @@ static void apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
     struct hm_store_row own = {0};
     struct hm_store_row new = hm_row_lacked(row, &replica->has, &replica->arena);
     if (new.cells_count == 0 || !hm_row_is_valid(&new)) {
-        return;
+        return new.cells_count == 0;
     }
     /* The row was created by a patch. During a resync there are no local writes to carry over. */
     if (replica->has.writer && new.cells[0].name.size == 0 && new.cells[0].row % step == 1) {
         own = load_row(replica, new.key, &unused, &replica->arena);
     }
-    (void)merge_row(replica, &new, false);
+    if (!merge_row(replica, &new, false)) {
+        return false;
+    }
     if (own.cells_count && own.cells[0].row + step == new.cells[0].row) {
         uint32_t left = 1; /* keep cell 0, the row's head */
         for (uint32_t i = 1; i < own.cells_count; i++) {
@@ -478,6 +502,39 @@ static void apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
         own.cells_count = left;
         (void)write_row(replica, now_ms, &(struct hm_store_change){.what = HM_STORE_PATCH}, &own);
     }
+    return true;
+}
+
+/* Returns true if the version vector covers a change that is neither stored nor superseded. A
+ * rolled-back replica reuses timestamps that are already stable. hm_vector_is_rolled_back misses
+ * that if a second rolled-back replica has accepted the new writer and passed it on. */
+static bool lacks_covered_change(struct hm_store_replica *replica,
+                                 const struct hm_store_row *changes, uint64_t known)
+{
+    if (!HM_FIND(changes->cells, changes->cells_count, cell, cell->time <= known)) {
+        return false;
+    }
+    uint64_t unused;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_store_row row = load_row(replica, changes->key, &unused, &arena);
+    return HM_FIND(changes->cells, changes->cells_count, cell,
+                   cell->time <= known && !hm_row_includes(&row, cell));
+}
+
+/* Returns false if acknowledging the push would confirm a change that this replica lacks. An
+ * acknowledgment also confirms the writer's earlier pushes, so a refusal lasts for DISPUTE_MS. */
+static bool verify_push(struct hm_store_replica *replica, uint64_t now_ms,
+                        const struct hm_store_push *push, uint64_t known)
+{
+    struct hm_store_replica_other *sender = HM_FIND(replica->others, replica->other_count, other,
+                                                    other->number == HM_STORE_NUMBER(push->writer));
+    if (HM_FIND(push->rows, push->rows_count, row, lacks_covered_change(replica, row, known))) {
+        if (sender) {
+            sender->disputed_ms = now_ms;
+        }
+        return false;
+    }
+    return !sender || now_ms - sender->disputed_ms >= DISPUTE_MS;
 }
 
 enum hm_status hm_store_replica_apply_push(struct hm_store_replica *replica, uint64_t now_ms,
@@ -499,15 +556,19 @@ enum hm_status hm_store_replica_apply_push(struct hm_store_replica *replica, uin
         hm_vector_is_rolled_back(&replica->has, push->writer)) {
         return HM_CONFLICT;
     }
+    if (!verify_push(replica, now_ms, push, known)) {
+        return HM_CONFLICT;
+    }
     if (push->time <= known) {
         return HM_OK;
     }
+    bool is_stored = true;
     for (uint32_t i = 0; i < push->rows_count; i++) {
-        apply_row_changes(replica, now_ms, &push->rows[i]);
+        is_stored &= apply_row_changes(replica, now_ms, &push->rows[i]);
     }
     hm_vector_raise(&replica->has, push->writer, push->time, push->time);
     replica->last = hm_max(replica->last, push->time);
-    return HM_OK;
+    return is_stored ? HM_OK : HM_BAD_BYTES;
 }
 
 void hm_store_replica_build_pull(struct hm_store_replica *replica, uint64_t now_ms,
@@ -671,7 +732,7 @@ bool hm_store_replica_apply_pull(struct hm_store_replica *replica, uint64_t list
         hm_vector_copy(&replica->taken, &pulled->has);
     }
     for (uint32_t i = 0; i < pulled->rows_count; i++) {
-        apply_row_changes(replica, now_ms, &pulled->rows[i]);
+        (void)apply_row_changes(replica, now_ms, &pulled->rows[i]);
     }
     replica->next_time = pulled->next_time;
     replica->next_cell = pulled->next_cell;

@@ -25,7 +25,9 @@ struct hm_store_replica_other {
     uint8_t number;
     uint64_t contact_ms; /* time of the last contact; 0: none since the replica list changed */
     uint64_t reported;   /* the peer's latest timestamp, even if it was rejected */
-    bool differs;        /* the peer has the same changes but different rows */
+    uint64_t
+        disputed_ms; /* when the peer last pushed a change that was wrongly listed as present */
+    bool differs;    /* the peer has the same changes but different rows */
     struct hm_store_vector has; /* the peer's version vector; valid if `contact_ms` is not 0 */
 };
 
@@ -85,9 +87,10 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
 HM_MUST_USE enum hm_status hm_store_replica_commit(struct hm_store_replica *replica,
                                                    uint64_t now_ms);
 
-/* Applies a peer's push. Returns HM_CONFLICT if earlier changes must be pulled first,
- * HM_STALE_EPOCH if the replica lists differ, HM_STALE if the peer's clock is too far ahead, or
- * HM_TOO_LARGE if the version vector is full. */
+/* Applies a peer's push. HM_OK means that the changes are stored or superseded. Returns HM_CONFLICT
+ * if earlier changes must be pulled first or the peer was rolled back, HM_STALE_EPOCH if the
+ * replica lists differ, HM_STALE if the peer's clock is too far ahead, HM_TOO_LARGE if the version
+ * vector is full, or HM_BAD_BYTES if invalid rows were skipped. */
 HM_MUST_USE enum hm_status hm_store_replica_apply_push(struct hm_store_replica *replica,
                                                        uint64_t now_ms,
                                                        const struct hm_store_push *push);

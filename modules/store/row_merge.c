@@ -2,6 +2,8 @@
 
 #include <hivemind/base.h>
 
+#include <stdlib.h>
+
 static bool is_newer(const struct hm_store_cell *a, const struct hm_store_cell *b)
 {
     return a->row != b->row     ? a->row > b->row
@@ -63,6 +65,24 @@ struct hm_store_row hm_row_lacked(const struct hm_store_row *row, const struct h
         }
     }
     return lacked;
+}
+
+static int compare_names(const void *left, const void *right)
+{
+    const struct hm_store_cell *a = left;
+    const struct hm_store_cell *b = right;
+    return hm_bytes_compare(a->name, b->name);
+}
+
+bool hm_row_includes(const struct hm_store_row *row, const struct hm_store_cell *cell)
+{
+    if (row->cells_count == 0) {
+        return false;
+    }
+    const struct hm_store_cell *head = head_of(row);
+    const struct hm_store_cell *stored =
+        bsearch(cell, row->cells, row->cells_count, sizeof *cell, compare_names);
+    return (head && head->row > cell->row) || (stored && !is_newer(cell, stored));
 }
 
 bool hm_row_is_there(const struct hm_store_row *row)

@@ -16,6 +16,8 @@ bool hm_row_merge(struct hm_store_row *row, const struct hm_store_row *changes, 
  * `arena`. */
 struct hm_store_row hm_row_lacked(const struct hm_store_row *row, const struct hm_store_vector *has,
                                   struct hm_arena *arena);
+/* Returns true if `row` contains this version of a cell, or a change that supersedes it. */
+bool hm_row_includes(const struct hm_store_row *row, const struct hm_store_cell *cell);
 /* Returns true if the row exists and is not deleted. It may have expired. */
 bool hm_row_is_there(const struct hm_store_row *row);
 /* Returns a new reference to the value of a field, or NULL. `name` must be encoded as a JSON

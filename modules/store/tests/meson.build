@@ -27,6 +27,8 @@ simulations += {'store': {
     ['store_rollback', ['store', '2009', '9'], 'sim'],
     # A replica that was rolled back writes a row whose deletion the other replicas have forgotten.
     ['store_forgotten_deletion', ['store', '5375'], 'sim'],
+    # Two replicas are rolled back together, and one passes on the new writer of the other.
+    ['store_double_rollback', ['store', '9972'], 'sim'],
   ],
   'planted_bugs': ['deletions_forgotten_by_age', 'push_behind_a_gap', 'push_of_a_forgotten_time', 'vector_without_rows',
     'writer_outlives_restart', 'old_image_goes_on', 'follower_skips_changes'],

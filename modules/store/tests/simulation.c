@@ -16,17 +16,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPLICAS     4u
-#define STEP_MS      3000u
-#define STEPS        900u
-#define CALM_STEP    500u /* no faults from this step on */
-#define AWAY_STEPS   300u /* offline steps until a replica is removed from the list */
-#define NOTICE_STEPS 10u  /* steps in which the other replicas usually notice a rollback */
-#define KEYS         40u
-#define START_MS     UINT64_C(1800000000000)
-#define MESSAGES     4096u
-#define WRITES_MAX   2000u
-#define IMAGE_BYTES  128
+#define REPLICAS    4u
+#define STEP_MS     3000u
+#define STEPS       900u
+#define CALM_STEP   500u /* no faults from this step on */
+#define AWAY_STEPS  300u /* offline steps until a replica is removed from the list */
+#define KEYS        40u
+#define START_MS    UINT64_C(1800000000000)
+#define MESSAGES    4096u
+#define WRITES_MAX  2000u
+#define IMAGE_BYTES 128
 
 struct node {
     struct hm_store_replica replica;
@@ -36,8 +35,7 @@ struct node {
     int64_t skew_ms;
     uint64_t away_until; /* a step number */
     uint64_t away_since;
-    uint64_t leaves_after;   /* offline steps until removal */
-    uint64_t rolled_back_at; /* a step number; 0: never */
+    uint64_t leaves_after; /* offline steps until removal */
     uint32_t added;
     uint32_t start; /* messages to an earlier start do not arrive */
     bool listed;
@@ -60,9 +58,11 @@ struct written {
     uint64_t writer, time;
     unsigned key; /* number of the row's key */
     bool lost;
-    /* A rolled-back replica made this write without an earlier write of the same row, whose
-     * deletion other replicas may have forgotten. The replicas only have to agree on that row. */
-    bool is_blind;
+    uint64_t incarnation; /* the `row` timestamp of the cells */
+    bool is_deletion;
+    /* The incarnation of a deletion that this write may outlive, because the writer was rolled back
+     * to before the deletion and other replicas may have forgotten the deletion; 0: none. */
+    uint64_t outlives;
 };
 
 /* A client that follows all rows, and switches between replicas. */
@@ -202,31 +202,38 @@ static void hold_pushed(struct store_world *world, struct node *node,
     }
 }
 
-/* Returns true if `writer` and another replica were both rolled back just now. */
-static bool is_double_rollback(const struct store_world *world, const struct node *writer)
+static struct hm_store_row decode_write(const struct written *written, struct hm_arena *arena)
 {
-    size_t count = 0;
-    bool has_writer = false;
-    HM_EACH(world->nodes, REPLICAS, node) {
-        bool is_recent = node->rolled_back_at && world->step < node->rolled_back_at + NOTICE_STEPS;
-        count += is_recent;
-        has_writer |= is_recent && node == writer;
-    }
-    return has_writer && count > 1;
+    struct hm_store_message message;
+    enum hm_status status =
+        hm_store_decode(hm_buf_view(&written->row), HM_KIND_store_row, arena, &message);
+    HM_ASSERT(status == HM_OK);
+    return message.store_row;
 }
 
-/* Checks that a replica really has the changes that it acknowledged to the writer. That is not
- * guaranteed after a double rollback: one rolled-back replica accepts the writer ID of the other
- * and passes it on, which hides the rollback until the checksums are compared. */
+/* Returns true if no cell of a write remains after a merge with the writes that `node` has. */
+static bool is_superseded(const struct store_world *world, const struct node *node,
+                          const struct written *written)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_store_row row = decode_write(written, &arena);
+    for (size_t i = 0; i < world->write_count; i++) {
+        if (node->held[i] && world->writes[i].key == written->key) {
+            struct hm_store_row changes = decode_write(&world->writes[i], &arena);
+            hm_row_merge(&row, &changes, 0, &arena);
+        }
+    }
+    return !HM_FIND(row.cells, row.cells_count, cell,
+                    cell->writer == written->writer && cell->time == written->time);
+}
+
+/* Checks that the changes that a replica acknowledged to the writer are stored or superseded. */
 static void check_held(struct store_world *world, const struct node *node,
                        const struct hm_store_push *push)
 {
-    if (is_double_rollback(world, &world->nodes[HM_STORE_NUMBER(push->writer)])) {
-        return;
-    }
     for (size_t i = 0; i < world->write_count; i++) {
         if (world->writes[i].writer == push->writer && world->writes[i].time == push->time &&
-            !node->held[i]) {
+            !node->held[i] && !is_superseded(world, node, &world->writes[i])) {
             fail(world, "replica %zu says that it has a change, and has not",
                  number_of(world, node));
         }
@@ -251,7 +258,6 @@ static void restart(struct store_world *world, struct node *node, bool sets_back
     if (sets_back) {
         copy_database(node->anchor, node->image);
         memcpy(node->held, node->held_by_image, sizeof node->held);
-        node->rolled_back_at = world->step;
         node->skew_ms++; /* never restart in the millisecond of the last stop */
     }
     start_node(world, node);
@@ -422,22 +428,24 @@ static void ask_another(struct store_world *world, struct node *node, size_t shi
 
 /* ---- clients ---- */
 
-/* Returns true if a rollback has removed a write of this key from `node`, and the write is so old
- * that another replica would have forgotten a deletion of that age. */
-static bool lacks_forgotten_write(const struct store_world *world, const struct node *node,
-                                  unsigned key)
+/* Returns the incarnation of the latest deletion of this key that a rollback has removed from
+ * `node` and that another replica may have forgotten, or 0. */
+static uint64_t find_forgotten_deletion(const struct store_world *world, const struct node *node,
+                                        unsigned key)
 {
     uint64_t forgotten = 0;
+    uint64_t incarnation = 0;
     for (size_t i = 0; i < REPLICAS; i++) {
         forgotten = hm_max(forgotten, world->nodes[i].replica.has.forgotten);
     }
     for (size_t i = 0; i < world->write_count && world->sets_back; i++) {
         const struct written *written = &world->writes[i];
-        if (written->key == key && !written->lost && !node->held[i] && written->time <= forgotten) {
-            return true;
+        bool is_forgotten = written->is_deletion && !written->lost && written->time <= forgotten;
+        if (written->key == key && is_forgotten && !node->held[i]) {
+            incarnation = hm_max(incarnation, written->incarnation);
         }
     }
-    return false;
+    return incarnation;
 }
 
 static void remember_write(struct store_world *world, struct node *node)
@@ -446,13 +454,16 @@ static void remember_write(struct store_world *world, struct node *node)
     for (size_t i = 0; i < replica->pushed_count && world->write_count < WRITES_MAX; i++) {
         const struct hm_store_row *row = &replica->pushed[i];
         unsigned key = (unsigned)((row->key.data[1] - '0') * 10 + row->key.data[2] - '0');
-        bool is_blind = lacks_forgotten_write(world, node, key);
+        uint64_t outlives = find_forgotten_deletion(world, node, key);
         node->held[world->write_count] = true;
         struct written *written = &world->writes[world->write_count++];
-        *written = (struct written){.writer = row->cells[0].writer,
-                                    .time = row->cells[0].time,
-                                    .key = key,
-                                    .is_blind = is_blind};
+        *written =
+            (struct written){.writer = row->cells[0].writer,
+                             .time = row->cells[0].time,
+                             .key = key,
+                             .incarnation = row->cells[0].row,
+                             .is_deletion = !row->cells[0].name.size && !row->cells[0].value.size,
+                             .outlives = outlives};
         hm_store_encode(&written->row,
                         &(struct hm_store_message){.kind = HM_KIND_store_row, .store_row = *row});
     }
@@ -647,36 +658,48 @@ static void read_rows(struct store_world *world, struct node *node, const char *
     }
 }
 
-/* Writes the expected rows to `out`, by merging all writes that were not lost. */
-static void merge_writes(struct store_world *world, struct hm_buf *out)
+/* Replaces `out` with the row that results from all writes of a key that were not lost. With a
+ * `survivor`, omits the deletion that this write outlives, and the writes that were deleted. */
+static void merge_key(const struct store_world *world, unsigned key, const struct written *survivor,
+                      struct hm_buf *out)
 {
-    struct hm_arena arena = {0};
-    for (unsigned k = 0; k < KEYS; k++) {
-        char key[16];
-        struct hm_store_row row = {0};
-        snprintf(key, sizeof key, "k%02u", k);
-        if (HM_FIND(world->writes, world->write_count, one,
-                    one->key == k && one->is_blind && !one->lost)) {
-            read_rows(world, &world->nodes[0], key, out);
-            continue;
-        }
-        for (size_t i = 0; i < world->write_count; i++) {
-            struct hm_store_message message;
-            const struct written *written = &world->writes[i];
-            enum hm_status status =
-                hm_store_decode(hm_buf_view(&written->row), HM_KIND_store_row, &arena, &message);
-            HM_ASSERT(status == HM_OK);
-            if (!written->lost && hm_bytes_equal(message.store_row.key, hm_bytes_of_text(key))) {
-                hm_row_merge(&row, &message.store_row, 0, &arena);
-            }
-        }
-        if (hm_row_ends_ms(&row) > (int64_t)world->now_ms) {
-            hm_buf_printf(out, "%s=", key);
-            hm_row_print(&row, out);
-            hm_put_u8(out, '\n');
+    HM_LOCAL(hm_arena, arena);
+    struct hm_store_row row = {0};
+    HM_EACH(world->writes, world->write_count, written) {
+        bool is_purged =
+            survivor && written < survivor && written->incarnation <= survivor->outlives;
+        if (written->key == key && !written->lost && !is_purged) {
+            struct hm_store_row changes = decode_write(written, &arena);
+            hm_row_merge(&row, &changes, 0, &arena);
         }
     }
-    hm_arena_fini(&arena);
+    hm_buf_clear(out);
+    if (hm_row_ends_ms(&row) > (int64_t)world->now_ms) {
+        hm_buf_printf(out, "k%02u=", key);
+        hm_row_print(&row, out);
+        hm_put_u8(out, '\n');
+    }
+}
+
+/* Writes the expected rows to `out`. If a write may outlive a deletion, both results are valid,
+ * and the first replica selects the result. */
+static void merge_writes(struct store_world *world, struct hm_buf *out)
+{
+    for (unsigned k = 0; k < KEYS; k++) {
+        char key[16];
+        HM_LOCAL(hm_buf, actual);
+        HM_LOCAL(hm_buf, expected);
+        snprintf(key, sizeof key, "k%02u", k);
+        read_rows(world, &world->nodes[0], key, &actual);
+        merge_key(world, k, NULL, &expected);
+        HM_EACH(world->writes, world->write_count, written) {
+            if (written->key == k && written->outlives && !written->lost &&
+                !hm_bytes_equal(hm_buf_view(&actual), hm_buf_view(&expected))) {
+                merge_key(world, k, written, &expected);
+            }
+        }
+        hm_buf_append(out, expected.data, expected.size);
+    }
 }
 
 /* Shows the cells of a replica with their versions. */

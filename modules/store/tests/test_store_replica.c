@@ -227,7 +227,8 @@ TEST(test_forged_changes_are_bounded)
                                                   .time = push.time,
                                                   .writer = writer};
         }
-        assert_int_equal(hm_store_replica_apply_push(replica, pair.now_ms, &push), HM_OK);
+        assert_int_equal(hm_store_replica_apply_push(replica, pair.now_ms, &push),
+                         round == 1 ? HM_OK : HM_BAD_BYTES);
         assert_int_equal(hm_store_replica_commit(replica, pair.now_ms), HM_OK);
     }
     end_pair(&pair);
@@ -246,7 +247,7 @@ TEST(test_a_round_has_more_rows_than_a_push_takes)
                          HM_OK);
     }
     assert_true(hm_store_replica_push(&pair.replicas[0], &pair.pushes[0]) &&
-                pair.pushes[0].size < 100);
+                pair.pushes[0].size < 1000);
     assert_int_equal(hm_store_replica_commit(&pair.replicas[0], pair.now_ms), HM_OK);
     end_pair(&pair);
 }
@@ -300,6 +301,7 @@ TEST(test_a_long_change_is_asked_for)
     assert_false(pull(&pair, NULL));
     assert_int_equal(hm_store_replica_commit(&pair.replicas[1], pair.now_ms), HM_OK);
     expect_row(&pair, "{\"t\":\"xxx");
+    take_pushes(&pair, 0);
 
     /* A write with several changes is atomic. */
     json.data[2] = 'u';
@@ -763,5 +765,55 @@ TEST(test_a_file_that_cannot_be_read)
     put(replica, "after", 1);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_DAMAGED);
     assert_true(replica->is_damaged);
+    end_pair(&pair);
+}
+
+/* Delivers the only pending push of replica 0 to replica 1, and returns the response. */
+static enum hm_status deliver_push(struct pair *pair)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_store_message message;
+    assert_int_equal(
+        hm_store_decode(hm_buf_view(&pair->pushes[0]), HM_KIND_store_push, &arena, &message),
+        HM_OK);
+    enum hm_status status =
+        hm_store_replica_apply_push(&pair->replicas[1], pair->now_ms, &message.store_push);
+    assert_int_equal(hm_store_replica_commit(&pair->replicas[1], pair->now_ms), HM_OK);
+    hm_buf_clear(&pair->pushes[0]);
+    return status;
+}
+
+/* After a double rollback, a replica lists the new writer, whose timestamps are already stable. */
+TEST(test_a_push_that_is_not_stored_is_not_acknowledged)
+{
+    static const int value_bytes[] = {1, 200000}; /* a push, and an announcement */
+    HM_EACH(value_bytes, HM_COUNT(value_bytes), size) {
+        struct pair pair;
+        HM_LOCAL(hm_buf, json);
+        begin_pair(&pair);
+        assert_false(pull(&pair, NULL));
+        pair.replicas[1].has.stable = HM_STORE_TIME(pair.now_ms + 100);
+        hm_buf_printf(&json, "{\"a\":\"%*s\"}", *size, "");
+        patch(&pair, 0, hm_buf_text(&json));
+        assert_int_equal(deliver_push(&pair), HM_CONFLICT);
+        pair.now_ms += 200; /* acknowledging the next push would confirm the first push too */
+        patch(&pair, 0, "{\"b\":1}");
+        assert_int_equal(deliver_push(&pair), HM_CONFLICT);
+        end_pair(&pair);
+    }
+}
+
+TEST(test_a_push_that_is_stored_or_superseded_is_acknowledged)
+{
+    struct pair pair;
+    begin_pair(&pair);
+    patch(&pair, 0, "{\"a\":1}");
+    assert_false(pull(&pair, NULL));
+    assert_int_equal(deliver_push(&pair), HM_OK);
+    patch(&pair, 0, "{\"a\":2}");
+    assert_false(pull(&pair, NULL));
+    change_row(&pair, 1,
+               &(struct hm_store_change){.what = HM_STORE_DELETE, .key = hm_bytes_of_text("row")});
+    assert_int_equal(deliver_push(&pair), HM_OK);
     end_pair(&pair);
 }
