@@ -20,6 +20,7 @@ module = {
     'store_role.c',
     'version_vector.c',
     'worker.c',
+    'write_order.c',
   ),
   'dependencies': [sqlite, jansson, sodium, threads],
   'exports': ['admin', 'commands', 'control_hooks', 'http_routes'],

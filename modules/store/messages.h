@@ -24,6 +24,9 @@ enum hm_store_request {
     HM_STORE_FORWARDED_WRITE,
     HM_STORE_FORWARDED_READ,
     HM_STORE_FORWARDED_MANAGE,
+    /* An untagged store_ordered_write; the reply is an untagged store_receipt. Since release 1.1.
+     */
+    HM_STORE_ORDERED_WRITE,
 };
 
 /* store_change.what */

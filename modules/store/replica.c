@@ -1,6 +1,7 @@
 #include "modules/store/replica.h"
 #include "modules/store/resync_backup.h"
 #include "modules/store/row_merge.h"
+#include "modules/store/write_order.h"
 
 #include <hivemind/base.h>
 
@@ -423,6 +424,47 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
         hm_store_run(&replica->file, "RELEASE change");
     }
     return fits ? HM_OK : HM_TOO_LARGE;
+}
+
+enum hm_status hm_store_replica_prepare_write(struct hm_store_replica *replica, uint64_t now_ms,
+                                              const struct hm_store_order *order,
+                                              bool is_synchronized)
+{
+    /* The peers would reject this replica if it adopted a later timestamp. */
+    uint64_t plausible = HM_STORE_TIME(now_ms + AHEAD_MS);
+    if (order->after <= plausible) {
+        replica->last = hm_max(replica->last, order->after);
+    }
+    if (order->seen <= plausible) {
+        replica->last = hm_max(replica->last, order->seen);
+    }
+    uint64_t time = give_time(replica, now_ms);
+    bool can_follow = time > order->after && hm_vector_covers(&replica->has, &order->bases);
+    if (!can_follow && !is_synchronized) {
+        return HM_CONFLICT;
+    }
+    /* The timestamps of one write span less than a millisecond. */
+    return time + HM_STORE_TIME(1) <= order->limit ? HM_OK : HM_STALE;
+}
+
+void hm_store_replica_find_bases(struct hm_store_replica *replica,
+                                 const struct hm_store_write *write, struct hm_store_vector *bases)
+{
+    HM_EACH(write->changes, write->changes_count, change) {
+        if (change->what != HM_STORE_PATCH) {
+            uint64_t writer = replica->has.writer;
+            hm_write_bases_add(bases, writer, hm_vector_known(&replica->has, writer));
+            continue;
+        }
+        uint64_t unused;
+        HM_LOCAL(hm_arena, arena);
+        struct hm_store_row row = load_row(replica, change->key, &unused, &arena);
+        HM_EACH(row.cells, row.cells_count, cell) {
+            if (cell->name.size == 0 || hm_bytes_equal(cell->name, hm_bytes_of_text("\"until\""))) {
+                hm_write_bases_add(bases, cell->writer, cell->time);
+            }
+        }
+    }
 }
 
 /* Reduces a push to an announcement, which a receiver never applies. The versions of the oldest

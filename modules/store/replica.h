@@ -80,6 +80,17 @@ void hm_store_replica_set_list(struct hm_store_replica *replica, uint64_t list,
 HM_MUST_USE enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t now_ms,
                                                   const struct hm_store_write *write,
                                                   struct hm_buf *why);
+/* Advances `replica->last`, so that a write at `now_ms` meets the conditions `order`. Returns
+ * HM_CONFLICT if the write cannot follow the earlier writes, or HM_STALE if the clock has passed
+ * `order->limit`. `is_synchronized` means that the replica has pulled from all peers since the
+ * earlier writes, so that any write that it lacks is lost. Changes no row. */
+HM_MUST_USE enum hm_status hm_store_replica_prepare_write(struct hm_store_replica *replica,
+                                                          uint64_t now_ms,
+                                                          const struct hm_store_order *order,
+                                                          bool is_synchronized);
+/* Adds the bases (write_order.h) of the rows that `write` has just changed to `bases`. */
+void hm_store_replica_find_bases(struct hm_store_replica *replica,
+                                 const struct hm_store_write *write, struct hm_store_vector *bases);
 /* Appends a store_push message with the client changes since the last commit. Returns its
  * timestamp, or 0 if there are no changes. */
 uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *out);

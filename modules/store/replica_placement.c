@@ -214,6 +214,9 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
                         &dataset->arena, &dataset->record) != HM_OK) {
         dataset->record = (struct hm_store_message){0};
     }
+    if (dataset->record.dataset.id != id_before) {
+        hm_write_history_fini(&dataset->history);
+    }
     dataset->own = hm_store_replica_index(&dataset->record.dataset, &id);
     bool has_replica = dataset->own < dataset->record.dataset.replicas_count;
     /* After an initial sync, the record may come from a backup that is older than this replica. */

@@ -206,6 +206,10 @@ void hm_store_finish(struct hm_worker *worker, struct hm_store_job *jobs)
 static void report_saved(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t copies)
 {
     const struct hm_store_write *write = &job->message.store_write;
+    if (!job->is_forwarded) {
+        hm_write_history_record(&job->dataset->history, hm_module_now(ctx), write, &job->order,
+                                &job->receipt);
+    }
     job->dataset->writes++;
     job->dataset->is_elsewhere = copies > 1;
     hm_buf_append_text(&job->answer, "{");
@@ -250,7 +254,11 @@ void hm_store_saved(struct hm_module_ctx *ctx, struct hm_store_job *job)
         job->next = job->dataset->saving;
         job->dataset->saving = job;
         hm_store_finish_writes(ctx, job->dataset);
+    } else if (job->status == HM_CONFLICT && !job->is_forwarded) {
+        job->is_out_of_order = true;
+        hm_store_forward_job(ctx, job);
     } else if (job->status == HM_NOT_READY) {
+        hm_store_supersede_attempt(ctx, job, job->receipt.time); /* the push may have been sent */
         hm_store_forward_job(ctx, job);
     } else {
         hm_store_end(ctx, job);
@@ -364,6 +372,7 @@ static void end_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
     dataset->is_refused = job->was_refused;
     if (job->status == HM_OK && !job->pulls_again) {
         dataset->peers[job->peer].whole_ms = hm_wall_ms();
+        dataset->peers[job->peer].pulled_at = job->called_at;
         dataset->behind_until = 0;
     }
     if (job->pulls_again) {

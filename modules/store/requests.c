@@ -13,18 +13,19 @@
 /* A read that takes longer is retried in the slow-read thread, so that it does not block others. */
 #define QUICK_MS 20u
 
-#define VERSION_MS 5000u    /* time that a read waits for the version that the client requires */
-#define BEHIND_MS  1000u    /* time to wait for changes that a client saw on another replica */
-#define WAITS_MAX  512u     /* maximum reads per dataset that wait for a version; the oldest fail */
-#define FOLLOW_MS  25000u   /* long-poll timeout */
-#define AWAY_MS    3000u    /* long-poll timeout of a forwarded request */
-#define KEY_SPREAD 0x10000u /* range of the random part of a generated key */
-#define PASS_MS    2500u    /* timeout for a forwarded request */
-#define PASS_BYTES 128u     /* the timeout PASS_MS grows by 1 ms per this many bytes of a request */
-#define CLOCK_MS   60000u   /* how long a measured clock offset stays valid */
-#define DRIFT_MS   500u     /* allowance for clock drift within CLOCK_MS */
-#define READY_MS   2000u    /* time to wait for a ready replica, for example after `create` */
-#define QUEUED_MS  5000u    /* longest queueing time for a slow request */
+#define VERSION_MS  5000u  /* time that a read waits for the version that the client requires */
+#define BEHIND_MS   1000u  /* time to wait for changes that a client saw on another replica */
+#define WAITS_MAX   512u   /* maximum reads per dataset that wait for a version; the oldest fail */
+#define FOLLOW_MS   25000u /* long-poll timeout */
+#define AWAY_MS     3000u  /* long-poll timeout of a forwarded request */
+#define KEY_SPREAD  0x10000u /* range of the random part of a generated key */
+#define PASS_MS     2500u    /* timeout for a forwarded request */
+#define PASS_BYTES  128u   /* the timeout PASS_MS grows by 1 ms per this many bytes of a request */
+#define CLOCK_MS    60000u /* how long a measured clock offset stays valid */
+#define DRIFT_MS    500u   /* allowance for clock drift within CLOCK_MS */
+#define READY_MS    2000u  /* time to wait for a ready replica, for example after `create` */
+#define QUEUED_MS   5000u  /* longest queueing time for a slow request */
+#define REPEATS_MAX 3u     /* repeats of a write to one replica, to learn its release and clocks */
 
 /* ---- forwarding ---- */
 
@@ -57,31 +58,101 @@ static void observe_version(struct hm_store_job *job, struct hm_bytes answer)
     }
 }
 
+void hm_store_supersede_attempt(struct hm_module_ctx *ctx, struct hm_store_job *job, uint64_t time)
+{
+    if (time > job->order.after) {
+        job->order.after = time;
+        job->preceded_at = hm_max(hm_module_now(ctx), job->ends_at);
+        job->dataset->seen = hm_max(job->dataset->seen, time);
+    }
+}
+
+/* Returns true if the status of a forwarded write proves that the replica has not applied it. */
+static bool is_refusal(enum hm_status status)
+{
+    return status == HM_NO_SPACE || status == HM_CONFLICT || status == HM_STALE ||
+           status == HM_WRONG_FEATURE;
+}
+
+/* Processes the response to a store_ordered_write, and returns the response for the client. */
+static struct hm_bytes accept_receipt(struct hm_module_ctx *ctx, struct hm_store_job *job,
+                                      struct hm_bytes body)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_store_receipt receipt;
+    if (!hm_store_receipt_decode(body, &arena, &receipt) ||
+        receipt.bases.writers_count > HM_STORE_BASES_MAX) {
+        receipt = (struct hm_store_receipt){0};
+        job->status = job->status == HM_OK ? HM_BAD_BYTES : job->status;
+    }
+    if (receipt.time) {
+        job->dataset->peers[job->peer].receipt_time = receipt.time;
+        job->dataset->peers[job->peer].receipt_at = hm_module_now(ctx);
+    }
+    if (job->status == HM_OK) {
+        hm_write_history_record(&job->dataset->history, hm_module_now(ctx),
+                                &job->message.store_write, &job->order, &receipt);
+    } else if (!is_answer(job->status) && !is_refusal(job->status)) {
+        uint64_t limit = job->order.limit;
+        hm_store_supersede_attempt(ctx, job, receipt.time ? hm_min(receipt.time, limit) : limit);
+    }
+    job->is_out_of_order |= job->status == HM_CONFLICT;
+    job->is_peer_1_0 = job->status == HM_WRONG_FEATURE;
+    return receipt.answer;
+}
+
 static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
                       const struct hm_reply *reply)
 {
-    bool is_again = job->samples_clock && reply->index;
-    job->tries += !is_again;
-    job->may_be_made |=
-        !is_again && reply->status != HM_NO_SPACE && job->message.kind == HM_KIND_store_write;
+    bool is_write = job->message.kind == HM_KIND_store_write;
     job->status = reply->status;
+    struct hm_bytes answer =
+        is_write && !job->is_peer_1_0 ? accept_receipt(ctx, job, reply->body) : reply->body;
+    bool was_probe = (job->samples_clock && reply->index) || job->status == HM_STALE ||
+                     job->status == HM_WRONG_FEATURE;
+    job->may_be_made |= is_write && !was_probe && !is_refusal(job->status);
+    if (is_write && was_probe && job->repeats < REPEATS_MAX) {
+        job->repeats++;
+    } else {
+        job->tries++;
+        job->repeats = 0;
+        job->is_peer_1_0 = false;
+    }
     /* A reply from a replica is a definitive rejection. Other errors are not: a duplicate of the
      * request may still be in the network. */
-    job->ends_at = reply->index ? 0 : job->ends_at;
+    job->ends_at = reply->index || was_probe ? 0 : job->ends_at;
     if (!is_answer(job->status) && hm_module_now(ctx) < job->ends_at) {
         job->next = job->dataset->until_ready;
         job->dataset->until_ready = job;
     } else if (!is_answer(job->status)) {
         hm_store_forward_job(ctx, job);
     } else {
-        observe_version(job, reply->body);
+        observe_version(job, answer);
         job->dataset->answered_last = job->peer;
         job->dataset->passed_ms =
             job->dataset->is_ready ? job->dataset->passed_ms : (uint64_t)hm_wall_ms();
-        hm_buf_append(&job->answer, reply->body.data, reply->body.size);
+        hm_buf_append(&job->answer, answer.data, answer.size);
         hm_buf_append(&job->why, reply->reason.data, reply->reason.size);
         hm_store_end(ctx, job);
     }
+}
+
+/* Wraps the store_forward message in `body` in a store_ordered_write. The limit is the timestamp
+ * that the replica's clock is expected to reach at the deadline. If that clock is unknown or has
+ * jumped, the replica refuses the write and reports the clock. */
+static void add_order(struct hm_store_job *job, hm_ms now, struct hm_buf *body)
+{
+    const struct hm_store_peer *peer = &job->dataset->peers[job->peer];
+    struct hm_buf wrapped = {0};
+    job->order.age_ms = now - hm_min(now, job->preceded_at);
+    job->order.limit = job->ends_at && peer->receipt_time
+                           ? peer->receipt_time + HM_STORE_TIME(job->ends_at - peer->receipt_at)
+                           : 0;
+    hm_store_ordered_write_encode(
+        &(struct hm_store_ordered_write){.order = job->order, .forward = hm_buf_view(body)},
+        &wrapped);
+    hm_buf_fini(body);
+    *body = wrapped;
 }
 
 /* Forwards the job's request to the replica job->peer. A write gets a deadline that expires before
@@ -101,6 +172,10 @@ static void forward_to_peer(struct hm_module_ctx *ctx, struct hm_store_job *job,
     forward.deadline_ms = job->ends_at ? job->ends_at + peer->clock_ahead : 0;
     HM_LOCAL(hm_buf, body);
     hm_store_forward_encode(&forward, &body);
+    if (is_write && !job->is_peer_1_0) {
+        number = HM_STORE_ORDERED_WRITE;
+        add_order(job, now, &body);
+    }
     hm_store_call(ctx, job, number, hm_buf_view(&body), wait_ms, on_passed);
 }
 
@@ -146,6 +221,14 @@ void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
                 &job->why,
                 "node %s may have rows that are not replicated yet: try again in a few seconds",
                 job->message.store_manage.node.text);
+        } else if (job->is_out_of_order) {
+            hm_buf_printf(
+                &job->why,
+                "cannot order this write after an earlier write%s: the reachable replicas "
+                "lack the earlier write. Try again when `hivemind store status %s` shows "
+                "that all replicas are in sync",
+                job->may_be_made ? " (the change may or may not have been applied)" : "",
+                job->dataset->name.text);
         } else if (is_origin) {
             hm_buf_printf(&job->why,
                           "no replica of dataset %s responds%s; check the replicas with `hivemind "
@@ -224,6 +307,24 @@ static bool only_deletes(const struct hm_store_write *write)
     return !HM_FIND(write->changes, write->changes_count, change, change->what != HM_STORE_DELETE);
 }
 
+/* Applies a write to the local replica if the replica can meet the write's conditions. */
+static void apply_in_order(struct hm_store_job *job)
+{
+    struct hm_store_replica *replica = &job->files->replica;
+    const struct hm_store_write *write = &job->message.store_write;
+    uint64_t now_ms = hm_wall_ms();
+    job->status =
+        hm_store_replica_prepare_write(replica, now_ms, &job->order, job->is_synchronized);
+    if (job->status == HM_OK) {
+        job->status = hm_store_replica_write(replica, now_ms, write, &job->why);
+    }
+    hm_vector_fini(&job->receipt.bases);
+    if (job->status == HM_OK) {
+        hm_store_replica_find_bases(replica, write, &job->receipt.bases);
+    }
+    job->receipt.time = replica->last;
+}
+
 static void run_write(struct hm_store_job *job)
 {
     const struct hm_store_write *write = &job->message.store_write;
@@ -236,7 +337,7 @@ static void run_write(struct hm_store_job *job)
         hm_buf_printf(&job->why, "the disk of this replica is full: %s",
                       deletes ? "delete fewer rows per request" : "you can still delete rows");
     } else {
-        job->status = hm_store_replica_write(&job->files->replica, hm_wall_ms(), write, &job->why);
+        apply_in_order(job);
     }
 }
 
@@ -244,8 +345,8 @@ static void run_write(struct hm_store_job *job)
  * hangs, and the first copy may still arrive after the client's next write. */
 static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_store_job *job)
 {
-    uint64_t hash =
-        hm_hash(job->deadline_ms, hm_buf_view(&job->body)); /* independent of the sender */
+    /* The hash is independent of the sender. */
+    uint64_t hash = hm_hash(job->deadline_ms ^ job->order.limit, hm_buf_view(&job->body));
     uint64_t *kept = &((struct hm_store *)hm_module_state(ctx))->passed[hash % HM_STORE_PASSED];
     bool is_there = job->is_forwarded && *kept == hash;
     *kept = hash;
@@ -374,6 +475,17 @@ static void end_positions(struct hm_module_ctx *ctx, struct hm_store_job *job)
     }
 }
 
+/* Returns true if the local replica has pulled all changes from every peer after `since`. */
+static bool has_pulled_since(const struct hm_store_dataset *dataset, hm_ms since)
+{
+    for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
+        if (i != dataset->own && dataset->peers[i].pulled_at <= since) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Dispatches a request to the local replica, or forwards it. */
 static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
@@ -392,6 +504,8 @@ static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
     } else if (job->message.kind == HM_KIND_store_write) {
         const struct hm_store_write *write = &job->message.store_write;
         bool has_positions = HM_FIND(write->changes, write->changes_count, change, change->by.size);
+        job->is_synchronized = has_pulled_since(dataset, job->preceded_at);
+        job->order.limit = job->is_forwarded ? job->order.limit : UINT64_MAX;
         job->run = has_positions ? run_slowly : run_write;
         job->done = has_positions ? end_positions : hm_store_saved;
         hm_worker_add(has_positions ? &store->slow : &store->writer, job);
@@ -407,6 +521,12 @@ void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
     if (!begin_job(ctx, job, HM_KIND_store_write)) {
         return;
     }
+    /* The conditions advance the replica's clock, so other members must not set them. */
+    if (job->wants_receipt && hm_store_has_dropped_role(ctx, &job->from)) {
+        job->status = HM_DENIED;
+        hm_store_end(ctx, job);
+        return;
+    }
     if (make_keys(&job->message.store_write, job->dataset->seen + KEY_SPREAD, &job->arena)) {
         struct hm_buf body = {0};
         hm_store_encode(&body, &job->message);
@@ -418,6 +538,13 @@ void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
     job->wanted = copies ? copies : (uint8_t)hm_min(job->dataset->record.dataset.replicas_count, 2);
     job->until = is_repeated(ctx, job) ? 0 : find_write_deadline(ctx, job);
     job->called_at = hm_module_now(ctx);
+    if (job->is_forwarded) {
+        job->preceded_at = job->called_at - hm_min(job->called_at, job->order.age_ms);
+    } else {
+        job->order.seen = job->dataset->seen;
+        job->preceded_at = hm_write_history_require(&job->dataset->history,
+                                                    &job->message.store_write, &job->order);
+    }
     begin_answer(ctx, job);
 }
 

@@ -5,6 +5,7 @@
 #include "modules/store/messages.h"
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
+#include "modules/store/write_order.h"
 
 #define HM_STORE_PASSED 16384u /* number of forwarded writes remembered for deduplication */
 
@@ -28,15 +29,18 @@ struct hm_store_files {
 
 /* This node's view of another replica. */
 struct hm_store_peer {
-    bool is_offline;      /* the peer is unresponsive, and gets no pushes until it responds */
-    hm_ms clock_at;       /* when the peer's clock was last sampled */
-    hm_ms clock_ahead;    /* lower bound of the peer's clock offset from the local clock */
-    uint32_t response_us; /* moving average of the response time */
-    uint32_t errors;      /* moving average of the failure rate, in millionths */
-    uint64_t answered_ms; /* Unix time of the peer's last response, even during a resync */
-    uint64_t whole_ms;    /* Unix time when the local replica last had all of the peer's changes */
-    uint64_t answered;    /* timestamp of the latest push that the peer responded to */
-    uint64_t saved;       /* timestamp of the latest push that the peer made durable */
+    bool is_offline;       /* the peer is unresponsive, and gets no pushes until it responds */
+    hm_ms clock_at;        /* when the peer's clock was last sampled */
+    hm_ms clock_ahead;     /* lower bound of the peer's clock offset from the local clock */
+    uint32_t response_us;  /* moving average of the response time */
+    uint32_t errors;       /* moving average of the failure rate, in millionths */
+    uint64_t answered_ms;  /* Unix time of the peer's last response, even during a resync */
+    uint64_t whole_ms;     /* Unix time when the local replica last had all of the peer's changes */
+    uint64_t answered;     /* timestamp of the latest push that the peer responded to */
+    uint64_t saved;        /* timestamp of the latest push that the peer made durable */
+    hm_ms pulled_at;       /* the local replica has all changes that the peer had at this time */
+    uint64_t receipt_time; /* timestamp in the peer's last store_receipt; 0: none */
+    hm_ms receipt_at;      /* when that receipt arrived */
 };
 
 struct hm_store_dataset {
@@ -73,6 +77,7 @@ struct hm_store_dataset {
     struct hm_store_job *waiting;     /* reads that wait for a change */
     struct hm_store_job *until_ready; /* requests that wait until a replica is ready */
     struct hm_store_job *saving;      /* writes that wait for acknowledgments */
+    struct hm_write_history history;  /* writes that were acknowledged to local clients */
 };
 
 struct hm_store_job {
@@ -107,7 +112,16 @@ struct hm_store_job {
     /* For a write and its push. */
     uint64_t time;
     uint8_t wanted; /* number of required acknowledgments */
+    /* For the order of a write. The job owns both vectors of bases. */
+    struct hm_store_order order;
+    struct hm_store_receipt receipt; /* the result on the local replica */
+    hm_ms preceded_at;    /* when the latest write that this write must follow was complete */
+    bool is_synchronized; /* see hm_store_replica_prepare_write */
+    bool wants_receipt;   /* the request is a store_ordered_write */
+    bool is_out_of_order; /* a replica could not meet the conditions */
     /* For a forwarded request. */
+    uint32_t repeats;   /* number of times that the request was repeated to the current replica */
+    bool is_peer_1_0;   /* the current replica does not support store_ordered_write */
     uint32_t tries;     /* number of replicas tried or skipped */
     bool may_be_made;   /* an unresponsive replica may have applied the write */
     bool samples_clock; /* the request was sent without a deadline, to sample the peer's clock */
@@ -190,6 +204,9 @@ void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job);
 void hm_store_on_read(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Records the latest write that this node's clients may have seen. */
 void hm_store_observe(struct hm_store_dataset *dataset, const struct hm_store_vector *has);
+/* Orders the retries of a write, and later writes, after a failed attempt that may have been
+ * applied with a timestamp up to `time`. That attempt could otherwise undo the later writes. */
+void hm_store_supersede_attempt(struct hm_module_ctx *ctx, struct hm_store_job *job, uint64_t time);
 /* Forwards a request to the other replicas in turn. Starts with the replica that responded last,
  * because the others may briefly lack changes that it has returned. */
 void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job);

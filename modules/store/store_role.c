@@ -41,13 +41,24 @@ static struct hm_store_job *create_request_job(struct hm_module_ctx *ctx,
 {
     struct hm_store_forward forward = {.body = request->body};
     bool is_forwarded = request->number >= HM_STORE_FORWARDED_WRITE;
-    if (is_forwarded && !hm_store_forward_decode(request->body, NULL, &forward)) {
+    bool is_ordered = request->number == HM_STORE_ORDERED_WRITE;
+    struct hm_store_ordered_write ordered = {.order.limit = UINT64_MAX, .forward = request->body};
+    HM_LOCAL(hm_arena, arena);
+    if (is_ordered && (!hm_store_ordered_write_decode(request->body, &arena, &ordered) ||
+                       ordered.order.bases.writers_count > HM_STORE_BASES_MAX)) {
+        return NULL;
+    }
+    if (is_forwarded && !hm_store_forward_decode(ordered.forward, NULL, &forward)) {
         return NULL;
     }
     struct hm_store_job *job = hm_store_job_new(NULL, NULL, NULL);
     job->token = request->token;
     job->from = request->from;
     job->is_forwarded = is_forwarded;
+    job->wants_receipt = is_ordered;
+    job->order = ordered.order;
+    job->order.bases = (struct hm_store_vector){0};
+    hm_vector_merge(&job->order.bases, &ordered.order.bases);
     job->deadline_ms = forward.deadline_ms;
     job->is_of_host = forward.for_host || is_plain_host(ctx, &request->from);
     hm_buf_set(&job->body, forward.body);
@@ -68,6 +79,8 @@ void hm_store_job_free(struct hm_store_job *job)
     hm_buf_fini(&job->why);
     hm_arena_fini(&job->arena);
     hm_vector_fini(&job->has);
+    hm_vector_fini(&job->order.bases);
+    hm_vector_fini(&job->receipt.bases);
     hm_free(job);
 }
 
@@ -78,6 +91,13 @@ void hm_store_add_job(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 void hm_store_end(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
+    if (job->wants_receipt) {
+        struct hm_buf wrapped = {0};
+        job->receipt.answer = hm_buf_view(&job->answer);
+        hm_store_receipt_encode(&job->receipt, &wrapped);
+        hm_buf_fini(&job->answer);
+        job->answer = wrapped;
+    }
     if (job->token) {
         hm_module_reply(ctx, job->token,
                         &(struct hm_reply){.status = job->status,
@@ -187,6 +207,7 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
         [HM_STORE_FORWARDED_WRITE] = hm_store_on_write,
         [HM_STORE_FORWARDED_READ] = hm_store_on_read,
         [HM_STORE_FORWARDED_MANAGE] = hm_store_on_manage,
+        [HM_STORE_ORDERED_WRITE] = hm_store_on_write,
     };
     const struct hm_store *store = hm_module_state(ctx);
     if (!store->datasets && !hm_module_has_state(ctx)) { /* known datasets need no quorum */
@@ -287,6 +308,7 @@ static void on_fini(struct hm_module_ctx *ctx)
         free_list(dataset->missed);
         free_list(dataset->saving);
         hm_vector_fini(&dataset->has);
+        hm_write_history_fini(&dataset->history);
         hm_arena_fini(&dataset->arena);
         hm_free(dataset);
     }
@@ -451,6 +473,7 @@ static const struct hm_request_type requests[] = {
     {HM_STORE_FORWARDED_WRITE, "forwarded write", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_FORWARDED_READ, "forwarded read", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_FORWARDED_MANAGE, "forwarded manage", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
+    {HM_STORE_ORDERED_WRITE, "ordered write", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {0},
 };
 

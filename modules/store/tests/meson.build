@@ -7,6 +7,7 @@ unit_tests += [
 
 system_tests += [
   {'name': 'store', 'script': files('test_store.py'), 'priority': 1},
+  {'name': 'store_order', 'script': files('test_store_order.py')},
   {'name': 'store_resync', 'script': files('test_store_resync.py')},
   {'name': 'store_streams', 'script': files('test_store_streams.py')},
   {'name': 'blog', 'script': files('test_blog.py'), 'args': ['test_each_side_posts']},

@@ -1,0 +1,94 @@
+"""Role store: the writes through one node keep their order when the node fails over to another replica."""
+
+import json
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
+from test_store import CLOCK_LIBRARY, own_rows
+
+
+def start(node, clock_offset_s=0):
+    (node.dir / "clock").write_text(str(clock_offset_s))
+    node.start({"LD_PRELOAD": str(CLOCK_LIBRARY), "HIVEMIND_CLOCK": str(node.dir / "clock"),
+                "HIVEMIND_SYNC": str(node.dir / "sync"), "ASAN_OPTIONS": "verify_asan_link_order=0"})
+    until(f"{node.name} is healthy", node.is_healthy)
+    return node
+
+
+def try_write(node, *changes):
+    return subprocess.run([HIVEMIND, "store", "import", "blog", "--socket", node.socket, "--timeout", "30s"], text=True,
+                          input="\n".join(map(json.dumps, changes)), capture_output=True, env=ENVIRONMENT, check=False)
+
+
+def write(node, *changes):
+    until(f"{changes} is acknowledged", lambda: try_write(node, *changes).returncode == 0)
+
+
+def create_dataset(cluster):
+    """Returns a store node without a replica, and the two replicas."""
+    ports = free_ports(3)
+    front = start(cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n"))
+    replicas = [start(cluster.add(f"s{i}", ports[i], "store", f"join: [127.0.0.1:{ports[0]}]\n")) for i in (1, 2)]
+    until("the dataset exists", lambda: replicas[1].ask("store create", "blog", "--replicas", "2").returncode == 0)
+    assert front.stop() == 0
+    front.file.write_text(front.text.replace("[control]", "[control, store]"))
+    start(front)
+    write(front, {"put": "patched", "row": {"v": 0}}, {"put": "replaced", "row": {"v": 0}})
+    until("both replicas have the rows", lambda: all(len(own_rows(node)) == 2 for node in replicas))
+    return front, *replicas
+
+
+def test_failover_to_a_slower_clock():
+    with Cluster() as cluster:
+        front, fast, slow = create_dataset(cluster)
+        slow.kill()
+        write(front, {"patch": "patched", "row": {"v": 1}})
+        write(front, *({"put": key, "row": {"v": 1}} for key in ("put", "deleted", "replaced")))
+        fast.kill()
+        start(slow, -120)
+        write(front, {"patch": "patched", "row": {"v": 2}}, {"put": "put", "row": {"v": 2}}, {"delete": "deleted"})
+        patch = {"patch": "replaced", "row": {"v": 2}}
+        refused = try_write(front, patch)
+        assert refused.returncode != 0 and "cannot order this write" in refused.stderr, refused
+        start(fast)
+        write(front, patch)
+        expected = {key: {"v": 2} for key in ("patched", "put", "replaced")}
+        until("the later writes win", lambda: own_rows(fast) == own_rows(slow) == expected)
+
+
+def test_an_abandoned_attempt_does_not_undo_later_writes():
+    """A replica applies a write but does not respond, so the node repeats the write on the other replica."""
+    with Cluster() as cluster, ThreadPoolExecutor() as pool:
+        front, fast, slow = create_dataset(cluster)
+        slow.kill()
+        write(front, {"put": "row", "row": {"v": 0}})
+        (fast.dir / "sync").write_text("60")
+        first = pool.submit(write, front, {"put": "row", "row": {"v": "first-value"}}, {"put": "other", "row": {}})
+        log, = (fast.data / "store").glob("*.db-wal")
+        until("the replica waits for its disk", lambda: b"first-value" in log.read_bytes())
+        fast.kill()
+        (fast.dir / "sync").unlink()
+        start(slow, -120)
+        first.result()
+        write(front, {"put": "row", "row": {"v": 2}})
+        start(fast)
+        write(fast, {"put": "marker", "row": {}})
+        until("the replicas agree", lambda: "marker" in own_rows(slow) and own_rows(fast) == own_rows(slow))
+        assert own_rows(slow)["row"] == {"v": 2}, own_rows(slow)
+
+
+def test_a_discarded_write_does_not_block_its_row():
+    with Cluster() as cluster:
+        _, node, other = create_dataset(cluster)
+        (node.dir / "clock").write_text("3600")
+        until("the replica is rejected", lambda: "the other replicas reject" in node.ask("status").stdout)
+        write(node, {"put": "row", "row": {"v": 1}})
+        (node.dir / "clock").write_text("0")
+        until("the write is discarded", lambda: "row" not in own_rows(node))
+        write(node, {"patch": "row", "row": {"v": 2}})
+        until("the next write is replicated", lambda: own_rows(other).get("row") == {"v": 2})
+
+
+if __name__ == "__main__":
+    main()
