@@ -1,7 +1,7 @@
 /* Limits for datasets. The disk space limits are in replication.c. */
 #pragma once
 
-/* Limits for a row that a client writes. A row must fit into a replication response (replica.c)
+/* Limits for a row that a client writes. A row must fit into a replication response (pull_page.h)
  * and into an HTTP request body (modules/http/server.c). */
 #define HM_ROW_KEY_BYTES_MAX  1024u
 #define HM_ROW_BYTES_MAX      (512u << 10)

@@ -7,6 +7,7 @@ module = {
     'http_routes.c',
     'list_order.c',
     'messages.c',
+    'pull_page.c',
     'query_process.c',
     'replica.c',
     'replica_placement.c',

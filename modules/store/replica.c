@@ -1,4 +1,5 @@
 #include "modules/store/replica.h"
+#include "modules/store/pull_page.h"
 #include "modules/store/resync_backup.h"
 #include "modules/store/row_merge.h"
 #include "modules/store/write_order.h"
@@ -12,13 +13,11 @@
  * win. */
 #define AHEAD_MS 300000u
 
-#define PAGE_BYTES (HM_ROW_BYTES_MAX + (88u << 10)) /* maximum size of a pull response */
 /* Larger changes are announced without values, and the peers pull them page by page. Peers pull
  * every second, so a slower push would transfer the rows twice. */
 #define PUSH_BYTES         (128u << 10)
 #define SAMPLE_ROWS        16u    /* rows whose versions such an announcement contains */
 #define DISPUTE_MS         2000u  /* longer than a writer waits for acknowledgments */
-#define PAGE_ROWS          8192u  /* maximum number of rows scanned per pull response */
 #define CONTACT_TIMEOUT_MS 10000u /* time without contact until a peer is offline */
 #define NAMED_BYTES        200u   /* maximum bytes of a key shown in an error */
 #define ENDED_AT_ONCE      1000   /* maximum number of expired rows deleted per tick */
@@ -234,7 +233,7 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
     time = hm_max(time, hm_row_time(&row));
     hm_store_encode(&cells,
                     &(struct hm_store_message){.kind = HM_KIND_store_row, .store_row = row});
-    if (is_client && (row.cells_count > HM_ROW_FIELDS_MAX + 3 || cells.size > PAGE_BYTES)) {
+    if (is_client && (row.cells_count > HM_ROW_FIELDS_MAX + 3 || cells.size > HM_PULL_PAGE_BYTES)) {
         return false;
     }
     replica->has.sum ^= sum ^ hm_row_sum(&row, changes->key);
@@ -628,57 +627,6 @@ void hm_store_replica_build_pull(struct hm_store_replica *replica, uint64_t now_
     hm_store_encode(out, &message);
 }
 
-/* Appends as many as fit of the row's cells that the requester lacks. Returns false if cells
- * remain, starting at `*first`. */
-static bool add_row(struct hm_store_replica *replica, const struct hm_store_pull *pull,
-                    struct hm_store_pulled *out, const struct hm_store_row *row, uint32_t *first,
-                    size_t *bytes)
-{
-    struct hm_store_row lacked = hm_row_lacked(row, &pull->has, &replica->arena);
-    uint32_t from = *first;
-    for (; *first < lacked.cells_count; ++*first) {
-        const struct hm_store_cell *cell = &lacked.cells[*first];
-        size_t size = cell->name.size + cell->value.size + 40;
-        if (*bytes && *bytes + size > PAGE_BYTES) {
-            break;
-        }
-        *bytes += size;
-    }
-    if (*first > from) {
-        *bytes += row->key.size;
-        out->rows[out->rows_count++] =
-            (struct hm_store_row){row->key, lacked.cells + from, *first - from};
-    }
-    return *first >= lacked.cells_count;
-}
-
-/* Adds the rows changed after a timestamp, resuming where the previous page ended. */
-static void add_rows(struct hm_store_replica *replica, const struct hm_store_pull *pull,
-                     uint64_t after, struct hm_store_pulled *out)
-{
-    size_t bytes = 0;
-    int64_t time = (int64_t)hm_max(after + 1, pull->next_time);
-    sqlite3_stmt *statement = hm_store_sql(
-        &replica->file,
-        "SELECT cells, key, time FROM kept WHERE (time, key) >= (?, ?) ORDER BY time, key", "it",
-        time, pull->next_key);
-    out->rows = hm_arena_alloc(&replica->arena, PAGE_ROWS, sizeof *out->rows);
-    for (uint32_t seen = 0; hm_store_step(&replica->file, statement); seen++) {
-        struct hm_store_row row = hm_store_read_row(&replica->file, statement, &replica->arena);
-        uint64_t row_time = (uint64_t)sqlite3_column_int64(statement, 2);
-        row.key = hm_arena_copy(&replica->arena, hm_store_column(statement, 1));
-        bool goes_on = row_time == pull->next_time && hm_bytes_equal(row.key, pull->next_key);
-        uint32_t first = goes_on ? pull->next_cell : 0;
-        if (seen == PAGE_ROWS || !add_row(replica, pull, out, &row, &first, &bytes)) {
-            out->next_time = row_time;
-            out->next_key = row.key;
-            out->next_cell = first;
-            sqlite3_reset(statement);
-            return;
-        }
-    }
-}
-
 /* Records a peer's version vector. */
 static struct hm_store_replica_other *note_other(struct hm_store_replica *replica, uint64_t now_ms,
                                                  const struct hm_store_vector *has)
@@ -715,7 +663,7 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
     uint64_t after = pull->copies ? 0 : hm_vector_lacks_after(&replica->has, &pull->has);
     pulled->copy = !pull->copies && hm_vector_needs_copy(&replica->has, &pull->has);
     if (!pulled->copy && after != UINT64_MAX) {
-        add_rows(replica, pull, after, pulled);
+        hm_pull_page_fill(&replica->file, pull, after, &replica->arena, pulled);
     }
     pulled->has = replica->has;
     hm_store_encode(out, &message);

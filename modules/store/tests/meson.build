@@ -19,7 +19,7 @@ fuzzers += [['store', files('fuzz_store.c'), [store]]]
 bench_programs += [['store_delay', files('bench/store_delay.c'), [store]]]
 
 simulations += {'store': {
-  'sources': files('simulation.c'),
+  'sources': files('replica_printer.c', 'simulation.c'),
   'dependencies': [store],
   'planted_sources': files('../replica.c', '../row_merge.c', '../row_reader.c', '../version_vector.c'),
   'seeds': {'store': ['3', '60', '10000']},

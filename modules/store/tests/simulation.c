@@ -8,6 +8,7 @@
 #include "modules/store/replica.h"
 #include "modules/store/row_merge.h"
 #include "modules/store/row_reader.h"
+#include "modules/store/tests/replica_printer.h"
 #include "tests/sim/run.h"
 
 #include <jansson.h>
@@ -268,24 +269,6 @@ static void restart(struct store_world *world, struct node *node, bool sets_back
           sets_back ? " from an older image" : "", (unsigned long long)node->replica.has.writer);
 }
 
-static void trace_vector(struct store_world *world, const char *what,
-                         const struct hm_store_vector *has)
-{
-    const uint64_t start = HM_STORE_TIME(START_MS);
-    trace(world, "    %s: writer %.1f stable %.1f forgotten %.1f ended %.1f", what,
-          (double)(int64_t)(has->writer - start) / 2097152e3,
-          (double)(int64_t)(has->stable - start) / 2097152e3,
-          (double)(int64_t)(has->forgotten - start) / 2097152e3,
-          (double)(int64_t)(has->ended - start) / 2097152e3);
-    for (uint32_t i = 0; i < has->writers_count; i++) {
-        trace(world, "        %u of %.1f: known %.1f wrote %.1f",
-              HM_STORE_NUMBER(has->writers[i].writer),
-              (double)(int64_t)(has->writers[i].writer - start) / 2097152e3,
-              (double)(int64_t)(has->writers[i].known - start) / 2097152e3,
-              (double)(int64_t)(has->writers[i].wrote - start) / 2097152e3);
-    }
-}
-
 /* ---- messages ---- */
 
 /* Replies are never delivered late, because the requester has abandoned them by then. */
@@ -355,8 +338,8 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
         if (world->loud && !message.store_pull.copies &&
             hm_vector_needs_copy(&node->replica.has, &message.store_pull.has)) {
             trace(world, "%zu requests %zu to copy", number_of(world, node), from);
-            trace_vector(world, "has", &node->replica.has);
-            trace_vector(world, "asker", &message.store_pull.has);
+            sim_store_print_vector(START_MS, "has", &node->replica.has);
+            sim_store_print_vector(START_MS, "asker", &message.store_pull.has);
         }
     } else {
         bool copied = node->replica.must_copy && node->replica.next_time == 0;
@@ -702,31 +685,6 @@ static void merge_writes(struct store_world *world, struct hm_buf *out)
     }
 }
 
-/* Shows the cells of a replica with their versions. */
-static void trace_cells(struct store_world *world, struct node *node)
-{
-    struct hm_arena arena = {0};
-    sqlite3_stmt *statement =
-        hm_store_sql(&node->replica.file, "SELECT key, cells FROM kept ORDER BY key", "");
-    while (hm_store_step(&node->replica.file, statement)) {
-        struct hm_store_message message;
-        struct hm_buf line = {0};
-        struct hm_bytes key = hm_store_column(statement, 0);
-        enum hm_status status =
-            hm_store_decode(hm_store_column(statement, 1), HM_KIND_store_row, &arena, &message);
-        HM_ASSERT(status == HM_OK);
-        HM_EACH(message.store_row.cells, message.store_row.cells_count, cell) {
-            hm_buf_printf(&line, "{%.*s=%.*s row=%llu time=%llu writer=%llu}", HM_TEXT(cell->name),
-                          HM_TEXT(cell->value), (unsigned long long)cell->row,
-                          (unsigned long long)cell->time, (unsigned long long)cell->writer);
-        }
-        trace(world, "%.*s %.*s", (int)key.size, (const char *)key.data, (int)line.size,
-              (const char *)line.data);
-        hm_buf_fini(&line);
-    }
-    hm_arena_fini(&arena);
-}
-
 /* The follower learns of expired rows when they are deleted. If it has seen writes that were
  * lost with a disk, it has restarted from scratch. */
 static void check_follower(struct store_world *world, const struct hm_buf *truth)
@@ -776,7 +734,7 @@ static void check_end(struct store_world *world)
     for (size_t i = 0; i < REPLICAS && world->failed && world->loud; i++) {
         trace(world, "cells of %zu, sum %llx:", i,
               (unsigned long long)world->nodes[i].replica.has.sum);
-        trace_cells(world, &world->nodes[i]);
+        sim_store_print_cells(&world->nodes[i].replica.file);
     }
     hm_buf_fini(&truth);
 }
