@@ -53,6 +53,7 @@ struct hm_client {
     uint32_t timeout_ms;
     struct hm_arena arena; /* memory of the last reply */
     enum hm_status unsaid; /* an error status that is not printed; HM_OK: none */
+    char socket[108];      /* path of the control socket, for reconnecting */
 };
 
 /* Connects to the node. Returns EXIT_OK, or the exit code after printing the reason to stderr. */

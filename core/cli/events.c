@@ -1,8 +1,10 @@
 /* `hivemind events`: prints the events of the log in order, or passes them to a command. */
 #include "core/cli/cli.h"
+#include "core/cli/event_cursor.h"
 #include "core/cli/module_loader.h"
 #include "core/cli/service_watch.h"
 #include "core/machine/program.h"
+#include "core/show/request_builder.h"
 
 #include <hivemind/system.h>
 
@@ -14,6 +16,8 @@
 #define FOLLOW_MS   10000
 #define WATCH_MS    1000   /* longest interval at which the derived events are computed */
 #define COMMAND_MS  30000u /* time limit of the command for one event */
+#define RETRY_MS    500    /* pause after a failed request */
+#define SAVE_MS     5000 /* interval at which the state file records events that were filtered out */
 
 /* The kinds of the events that are derived from the service catalog. */
 #define SERVICE_DOWN "service_down"
@@ -31,6 +35,9 @@ static const struct argp_option options[] = {
     {"exec", 'x', "COMMAND", 0,
      "With --follow: run this shell command for each new event, with the event as JSON on standard "
      "input"},
+    {"state", 'F', "FILE", 0,
+     "With --follow: save the log index and the services that are down in this file, and resume "
+     "from there after a restart"},
     {0},
 };
 
@@ -40,6 +47,14 @@ struct own {
     bool watches_services; /* derived events are wanted */
     struct hm_service_watch watch;
     hm_ms watch_at; /* when to compute the derived events next */
+    struct hm_event_cursor cursor;
+    bool is_failing; /* the last request failed, and a warning was printed */
+    /* The log has reached the cursor since the connection was opened. Until then, a restarted node
+     * may still be replaying old states of the services. */
+    bool is_caught_up;
+    bool is_unsaved;      /* the state file is out of date */
+    bool is_save_failing; /* the last save failed, and a warning was printed */
+    hm_ms save_at;
     struct hm_event_hosts hosts;
     struct hm_control_sides control_sides;
 };
@@ -136,7 +151,47 @@ static void check_events(struct hm_given *given, struct argp_state *state)
     if (hm_given_option(given, 'S')) {
         hm_option_service(state, hm_given_option(given, 'S'));
     }
+    if (hm_given_option(given, 'F') && !hm_given_option(given, 'f')) {
+        argp_error(state, "--state requires --follow");
+    }
     check_kinds_and_command(given, state);
+}
+
+/* ---- the state file ---- */
+
+/* Saves the state, unless the output has failed. Prints one warning for each series of failures. */
+static enum hm_status save_state(const struct hm_given *given)
+{
+    struct own *own = given->own;
+    const char *path = hm_given_option(given, 'F');
+    if (!path || fflush(stdout) != 0 || ferror(stdout)) {
+        return HM_OK;
+    }
+    HM_LOCAL(hm_buf, error);
+    enum hm_status status = hm_event_cursor_save(path, &own->cursor, own->watch.down, &error);
+    if (status != HM_OK && !own->is_save_failing) {
+        hm_complain("%s. Check the path of --state, its permissions and the free disk space",
+                    hm_buf_text(&error));
+    }
+    own->is_save_failing = status != HM_OK;
+    own->is_unsaved = status != HM_OK;
+    own->save_at = hm_now_ms() + SAVE_MS;
+    return status;
+}
+
+/* Resumes from the state file, if there is one. Returns false after printing an error. */
+static bool load_state(const struct hm_given *given)
+{
+    struct own *own = given->own;
+    const char *path = hm_given_option(given, 'F');
+    if (path && !hm_event_cursor_load(path, &own->cursor, &own->watch.down)) {
+        return false;
+    }
+    if (own->cursor.index) {
+        own->from = 0;
+        own->since_ms = 0;
+    }
+    return true;
 }
 
 /* ---- output ---- */
@@ -187,6 +242,9 @@ static void report_service(void *context, const char *service, bool is_down)
     const struct hm_given *given = context;
     const char *kind = is_down ? SERVICE_DOWN : SERVICE_UP;
     const char *only = hm_given_option(given, 'S');
+    struct own *own = given->own;
+    own->is_unsaved = true;
+    own->save_at = 0; /* a filtered recovery must be saved too, or it would hide the next outage */
     if (!is_kind_wanted(given, kind) || hm_given_option(given, 'H') ||
         (only && strcasecmp(only, service) != 0)) {
         return;
@@ -200,6 +258,7 @@ static void report_service(void *context, const char *service, bool is_down)
     } else {
         printf("-  %s  %-14s  %s\n", HM_TIME_TEXT(now_ms), kind, hm_buf_text(&summary));
     }
+    save_state(given);
 }
 
 static void print_line(const struct hm_event_hosts *hosts, const struct hm_event *event,
@@ -224,42 +283,110 @@ static void print_event(const struct hm_given *given, const struct hm_event *eve
     struct own *own = given->own;
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
+    bool is_new = hm_event_cursor_advance(&own->cursor, event);
+    own->is_unsaved |= is_new;
+    if (event->index >= own->from) {
+        own->from = 0; /* after a restore, new events can have lower indexes */
+    }
     if (hm_message_decode_first(event->body, &arena, &body) != HM_OK) {
-        hm_complain("cannot display event %llu: it was written by a newer version. Upgrade "
-                    "hivemind on this machine",
-                    (unsigned long long)event->index);
+        if (is_new) {
+            hm_complain("cannot display event %llu: it was written by a newer version. Upgrade "
+                        "hivemind on this machine",
+                        (unsigned long long)event->index);
+        }
         return;
     }
     hm_message_make_plain(&body, &arena);
-    if (!hm_event_hosts_wants(&own->hosts, event, &body, hm_given_option(given, 'H'),
-                              hm_given_option(given, 'S')) ||
-        !is_selected(given, event, &body)) {
-        /* Filtered out, but later events refer to its names and services. */
-    } else if (wants_json(given)) {
+    /* Called for every event, because later events refer to its names and services. */
+    bool is_wanted = hm_event_hosts_wants(&own->hosts, event, &body, hm_given_option(given, 'H'),
+                                          hm_given_option(given, 'S'));
+    if (!is_new || !is_wanted || !is_selected(given, event, &body)) {
+        return;
+    }
+    if (wants_json(given)) {
         deliver_json(given, hm_show_event(&own->hosts, event, &body));
     } else {
         print_line(&own->hosts, event, &body);
     }
+    save_state(given);
 }
 
 /* ---- reading the log ---- */
 
+/* Replaces a broken connection. If the node is still down, the next request fails too. */
+static void reconnect_client(struct hm_given *given)
+{
+    struct own *own = given->own;
+    struct hm_control_client control;
+    HM_LOCAL(hm_buf, error);
+    own->is_caught_up = false;
+    if (hm_control_connect(given->client.socket, &control, &error) == HM_OK) {
+        hm_control_close(&given->client.control);
+        given->client.control = control;
+    }
+}
+
+/* Like hm_client_answer. With --follow, a temporary failure instead sets `is_failing` and returns
+ * EXIT_OK after a pause; the caller then ignores `reply` and tries again. */
+static int query_node(struct hm_given *given, const struct hm_message *query, uint32_t wait_ms,
+                      enum hm_message_kind want, struct hm_message *reply)
+{
+    struct own *own = given->own;
+    struct hm_client *client = &given->client;
+    if (!hm_given_option(given, 'f')) {
+        return hm_client_answer(client, query, wait_ms, want, reply);
+    }
+    struct hm_bytes reason = {0};
+    hm_arena_clear(&client->arena);
+    enum hm_status status = hm_control_request(
+        &client->control, query, wait_ms + client->timeout_ms, want, &client->arena, reply);
+    bool is_answered =
+        status == HM_OK || (reply->kind == HM_MSG_answer && reply->answer.status != HM_OK);
+    if (is_answered) {
+        status = hm_answer_status(reply, &reason);
+    } else if (status == HM_BAD_BYTES) {
+        return hm_complain_unanswered(status, 0);
+    } else {
+        reason = hm_bytes_of_text("the node does not respond");
+    }
+    if (status == HM_DENIED) {
+        return hm_complain_status((uint16_t)status, reason);
+    }
+    if (status != HM_OK && !own->is_failing) {
+        hm_complain("cannot read the event log: %.*s. Retrying", HM_TEXT(reason));
+    } else if (status == HM_OK && own->is_failing) {
+        hm_complain("the event log is available again");
+    }
+    own->is_failing = status != HM_OK;
+    if (own->is_failing) {
+        nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL);
+    }
+    if (!is_answered) {
+        reconnect_client(given);
+    }
+    return EXIT_OK;
+}
+
 /* Fetches the names of members whose join events are no longer retained. Otherwise their IDs
- * would be printed. For --exec, also skips the past events unless the user has asked for them, so
- * that a restart does not repeat alerts. */
+ * would be printed. For --exec without a starting point, also skips the past events, so that a
+ * restart does not repeat alerts. */
 static int learn_members(struct hm_given *given)
 {
     struct own *own = given->own;
     struct hm_message reply;
     struct hm_message query = HM_MSG(members_query, .all = true);
-    int code = hm_client_answer(&given->client, &query, 0, HM_MSG_members_reply, &reply);
-    if (code != EXIT_OK) {
-        return code;
-    }
+    do {
+        int code = query_node(given, &query, 0, HM_MSG_members_reply, &reply);
+        if (code != EXIT_OK) {
+            return code;
+        }
+    } while (own->is_failing);
     hm_event_hosts_note_members(&own->hosts, &reply.members_reply);
-    if (hm_given_option(given, 'x') && !hm_given_option(given, 'n') &&
-        !hm_given_option(given, 's')) {
-        own->from = reply.members_reply.index + 1;
+    bool has_start =
+        own->cursor.index || hm_given_option(given, 'n') || hm_given_option(given, 's');
+    if (hm_given_option(given, 'x') && !has_start) {
+        own->cursor.index = reply.members_reply.index;
+        own->cursor.epoch = reply.members_reply.epoch;
     }
     return EXIT_OK;
 }
@@ -271,38 +398,52 @@ static bool lacks_older(const struct own *own, const struct hm_events_reply *fir
            first->events[0].time_ms > own->since_ms;
 }
 
-/* Prints page by page; without --follow up to the newest event. */
+/* Prints the new events of a page, and returns the index at which the next page starts. */
+static uint64_t print_page(const struct hm_given *given, const struct hm_events_reply *page)
+{
+    struct own *own = given->own;
+    if (page->status == HM_COMPACTED && page->events_count == 0) {
+        return 0; /* the control node lags behind, or its log was restored */
+    }
+    if (own->cursor.index == 0 && lacks_older(own, page)) {
+        hm_complain("events before log index %llu are no longer retained",
+                    (unsigned long long)page->events[0].index);
+    }
+    for (uint32_t i = 0; i < page->events_count; i++) {
+        print_event(given, &page->events[i]);
+    }
+    if (!own->is_caught_up && page->next > own->cursor.index && page->events_count < PAGE_EVENTS) {
+        own->is_caught_up = true;
+        save_state(given);
+    }
+    return page->next;
+}
+
+/* Prints page by page; without --follow up to the newest event. Reading starts at the oldest event,
+ * because earlier events provide the names and services of removed hosts. It starts there again
+ * after a failure, because the log may have been restored. The cursor prevents duplicates. */
 static int print_pages(struct hm_given *given)
 {
     struct own *own = given->own;
-    bool first = true;
-    uint64_t from = 0; /* earlier events provide the names and services of removed hosts */
+    uint64_t from = 0;
     bool follow = hm_given_option(given, 'f');
     for (;;) {
         uint32_t wait_ms = own->watches_services ? WATCH_MS : follow ? FOLLOW_MS : 0;
         struct hm_message reply;
         struct hm_message query =
             HM_MSG(events_query, .from = from, .most = PAGE_EVENTS, .wait_ms = wait_ms);
-        int code = hm_client_answer(&given->client, &query, wait_ms, HM_MSG_events_reply, &reply);
+        int code = query_node(given, &query, wait_ms, HM_MSG_events_reply, &reply);
         if (code != EXIT_OK) {
             return code;
         }
-        const struct hm_events_reply *page = &reply.events_reply;
-        if (page->status == HM_COMPACTED) {
-            hm_complain("%.*s", HM_TEXT(page->reason));
-        } else if (first && lacks_older(own, page)) {
-            hm_complain("events before log index %llu are no longer retained",
-                        (unsigned long long)page->events[0].index);
-        }
-        first = false;
-        for (uint32_t i = 0; i < page->events_count; i++) {
-            print_event(given, &page->events[i]);
-        }
-        from = page->next;
-        bool is_done = !follow && page->events_count == 0;
-        if (own->watches_services && hm_now_ms() >= own->watch_at) {
+        from = own->is_failing ? 0 : print_page(given, &reply.events_reply);
+        bool is_done = !follow && reply.events_reply.events_count == 0;
+        if (own->watches_services && own->is_caught_up && hm_now_ms() >= own->watch_at) {
             own->watch_at = hm_now_ms() + WATCH_MS / 2;
             hm_service_watch_poll(&own->watch, &given->client, report_service, given);
+        }
+        if (own->is_unsaved && own->is_caught_up && hm_now_ms() >= own->save_at) {
+            save_state(given);
         }
         fflush(stdout);
         if (ferror(stdout) || is_done) {
@@ -320,8 +461,12 @@ static int run_events(struct hm_given *given)
     hm_loader_add_defaults(&loader);
     hm_loader_control_sides(&loader, &own->control_sides, &complaints);
     own->hosts.control_sides = &own->control_sides;
-    int code = learn_members(given);
-    code = code == EXIT_OK ? print_pages(given) : code;
+    int code = load_state(given) ? learn_members(given) : EXIT_FAILED;
+    if (code == EXIT_OK) {
+        /* A wrong path is reported immediately, but a full disk must not stop the alerts. */
+        enum hm_status status = save_state(given);
+        code = status == HM_OK || status == HM_NO_SPACE ? print_pages(given) : EXIT_FAILED;
+    }
     hm_service_watch_fini(&own->watch);
     hm_event_hosts_fini(&own->hosts);
     return code;

@@ -18,6 +18,7 @@ cli_files = files(
   'completion.c',
   'declared_services.c',
   'emit.c',
+  'event_cursor.c',
   'events.c',
   'health_wait.c',
   'help_topics.c',

@@ -7,6 +7,7 @@
 #include "core/io/text_file.h"
 #include "core/show/request_builder.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -36,6 +37,7 @@ static int open_named(struct hm_client *client, const char *path, const char *un
     HM_LOCAL(hm_buf, error);
     int code = EXIT_OK;
     enum hm_status status = hm_control_connect(path, &client->control, &error);
+    snprintf(client->socket, sizeof client->socket, "%s", path);
     if (status == HM_UNREACHABLE) {
         code = complain_no_node(hm_buf_text(&error), unit);
     } else if (status != HM_OK) {

@@ -34,22 +34,24 @@ void hm_service_watch_poll(struct hm_service_watch *watch, struct hm_client *cli
 {
     const char *service;
     json_t *unused;
-    json_t *down = query_down_services(watch, client);
+    json_auto_t *down = query_down_services(watch, client);
     if (!down) {
         return;
     }
+    watch->down = watch->down ? watch->down : json_object();
+    json_auto_t *previous = json_copy(watch->down);
     json_object_foreach(down, service, unused) {
-        if (!json_object_get(watch->down, service)) {
+        if (!json_object_get(previous, service)) {
+            json_object_set_new(watch->down, service, json_true());
             report(context, service, true);
         }
     }
-    json_object_foreach(watch->down, service, unused) {
+    json_object_foreach(previous, service, unused) {
         if (!json_object_get(down, service)) {
+            json_object_del(watch->down, service);
             report(context, service, false);
         }
     }
-    json_decref(watch->down);
-    watch->down = down;
 }
 
 void hm_service_watch_fini(struct hm_service_watch *watch)

@@ -10,7 +10,8 @@ struct hm_service_watch {
     bool is_failing; /* the last query failed, and a warning was printed */
 };
 
-/* `service` is in lower case, and is valid only during the call. */
+/* `service` is in lower case, and is valid only during the call. The watch already has the new
+ * state of this service, and the old states of the services that are not reported yet. */
 typedef void hm_service_watch_report(void *context, const char *service, bool is_down);
 
 /* Queries the node, and calls `report` for each service whose state differs from the previous

@@ -5,6 +5,7 @@ import http.server
 import json
 import re
 import shlex
+import signal
 import subprocess
 import textwrap
 import threading
@@ -64,6 +65,7 @@ def test_webhook():
                           .replace("https://hooks.example.org", f"http://127.0.0.1:{server.server_port}"))
         script.chmod(0o755)
         unit = re.search("ExecStart=hivemind (.*)", GUIDE)[1].replace("/usr/local/bin", str(cluster.dir))
+        unit = unit.replace("/var/lib", str(cluster.dir))
         examples = [json.loads(line) for line in re.findall(r'^ +(\{"time".*)', GUIDE, re.M)]
 
         with run_events(sender, *shlex.split(unit)) as read_output:
@@ -99,6 +101,67 @@ def test_exec_skips_the_past_and_survives_failures():
             events = [json.loads(line) for line in read_output().splitlines() if line.startswith("{")]
             assert [event["kind"] for event in events] == ["service_down", "user_event"], events
             assert events[1]["data"] == "$(exit 1)'"
+
+
+def list_delivered(output):
+    """Returns the data of each event from `emit`, and the summary of each derived event."""
+    events = [json.loads(line) for line in output.splitlines() if line.startswith("{") and line.endswith("}")]
+    return [event.get("data") or event["summary"] for event in events if event.get("name") in (None, "test")]
+
+
+def emit(node, data):
+    done = node.ask("emit", "test", data)
+    assert done.returncode == 0, done
+
+
+def test_follow_survives_outages():
+    with Cluster() as cluster:
+        observer = Observer(cluster)
+        control, host = observer.node, observer.add("h1", "host")
+        emit(control, "first")
+        with run_events(host, "events", "--follow", "--from", "1", "--kind", "user_event", "--exec", "cat") as read_output:
+            until("the first event is delivered", lambda: list_delivered(read_output()))
+            control.signal(signal.SIGSTOP)
+            until("the silent leader is reported", lambda: "Retrying" in read_output())
+            control.signal(signal.SIGCONT)
+            emit(control, "second")
+            until("the second event is delivered", lambda: "second" in list_delivered(read_output()))
+            host.kill()
+            emit(control, "third")
+            host.start()
+            until("the third event is delivered", lambda: "third" in list_delivered(read_output()))
+            assert list_delivered(read_output()) == ["first", "second", "third"]
+
+
+def test_state_survives_restarts():
+    with Cluster() as cluster:
+        node = Observer(cluster).add("h1", "host")
+        state = cluster.dir / "state"
+        arguments = "events", "--follow", "--state", state, "--kind", "user_event,service_down,service_up", "--exec", "cat"
+        emit(node, "past")
+        for service in "db", "web":
+            assert node.ask("announce", service, "9", "--check", "tcp").returncode == 0
+        with run_events(node, *arguments) as read_output:
+            until("both outages are saved", lambda: read_output() and len(json.loads(state.read_text())["down"]) == 2)
+        emit(node, "missed")
+        assert node.ask("withdraw", "web").returncode == 0
+        with run_events(node, *arguments) as read_output:
+            until("the recovery is reported", lambda: "service_up" in read_output())
+            assert list_delivered(read_output()) == ["missed", "service web is no longer down"]
+        done = node.ask("events", "--follow", "--state", node.file)
+        assert done.returncode == 1 and "invalid state file" in done.stderr, done
+
+
+def test_a_replaced_log_is_reported():
+    with Cluster() as cluster:
+        node = Observer(cluster).node
+        state = cluster.dir / "state"
+        arguments = "events", "--follow", "--state", state, "--kind", "user_event", "--exec", "cat"
+        emit(node, "first")
+        state.write_text(json.dumps({"index": 1000, "epoch": 1, "time_ms": 1, "down": {}}))  # from an earlier cluster
+        with run_events(node, *arguments) as read_output:
+            until("the new log is delivered", lambda: list_delivered(read_output()) == ["first"])
+            assert "restored or replaced after log index 1000" in read_output()
 
 
 def test_kind_filter():
