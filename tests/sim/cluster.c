@@ -272,8 +272,9 @@ static void pump(struct cluster_node *node)
         end_process(node, false);
         sim_net_died(&node->cluster->net, node->slot, false);
         const struct cluster *cluster = node->cluster;
-        if (node->stop_status == HM_STALE && !cluster->recovers && !cluster->founders &&
-            !cluster->puts_aside) {
+        bool may_quarantine =
+            cluster->recovers || cluster->founders || cluster->puts_aside || node->may_be_revoked;
+        if (node->stop_status == HM_STALE && !may_quarantine) {
             sim_fail(world, "%s puts its control data aside", node->config.name.text);
         } else if (node->stop_status == HM_STALE) {
             operator_put_aside(node);

@@ -57,6 +57,7 @@ struct cluster_node {
     struct hm_node *node;
     struct hm_node_config config;
     struct hm_token token; /* token of the latest start */
+    bool may_be_revoked;   /* the operator has requested the revocation of this name */
     bool has_no_token;
     const struct hm_module *modules[2];
     struct sim_disk disk;
@@ -143,7 +144,8 @@ struct cluster {
     bool wipes;          /* control nodes lose their data directories */
     uint64_t generation; /* generation of the event log; other generations are not compared */
     bool recovers;       /* all control nodes but one are lost once, and that one is recovered */
-    bool puts_aside;     /* control nodes may quarantine their control data */
+    size_t reinstalled_controls; /* control nodes that were revoked, and then reinstalled */
+    bool puts_aside;             /* control nodes may quarantine their control data */
     size_t survivor;
     size_t looks; /* checks of a survivor that cannot continue yet */
     uint64_t recoveries;

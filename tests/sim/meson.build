@@ -36,7 +36,7 @@ foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500',
   test('sim_replay_' + kind, files('replay.sh'), args: [sim, kind], suite: 'plain_simulations')
 endforeach
 foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'rollback', 'relayed', 'wiped_bootstrap_node',
-    'boot_not_persisted', 'node_rollback', 'replaced', 'role_returns', 'role_ends_offline',
+    'boot_not_persisted', 'node_rollback', 'replaced', 'role_returns', 'role_ends_offline', 'control_revoked',
     'cluster_not_persisted', 'two_releases', 'recovery', 'restore', 'lease_holder_fails', 'failure_after_restart']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach

@@ -185,10 +185,24 @@ static void reinstall(struct cluster *cluster, struct cluster_node *node)
     cluster_crash(cluster, node->slot, true);
     sim_net_died(&cluster->net, node->slot, false);
     sim_disk_wipe(&node->disk);
+    cluster->reinstalled_controls += node->slot < cluster->control_count;
+    node->config.bootstrap = false; /* the operator runs `join`, not `init` */
     cluster_boot(cluster, node->slot);
 }
 
-/* Now and then revokes a machine that is not a control node, and reinstalls it some time later. */
+/* Returns the first slot that may be revoked. Control nodes are spared if the scenario already
+ * loses control nodes or their data, because a further loss could destroy the quorum. So are the
+ * nodes of a workload whose log has no voter to spare. */
+static size_t first_revocable_slot(const struct cluster *cluster)
+{
+    bool spares_controls = cluster->recovers || cluster->founders || cluster->puts_aside;
+    if (spares_controls) {
+        return cluster->control_count;
+    }
+    return cluster->workload_node_count < 3 ? cluster->workload_node_count : 0;
+}
+
+/* Now and then revokes a machine, and reinstalls it some time later. */
 static void revoke_or_reinstall(struct cluster *cluster, struct cluster_node *leader)
 {
     struct sim_world *world = &cluster->world;
@@ -198,9 +212,9 @@ static void revoke_or_reinstall(struct cluster *cluster, struct cluster_node *le
     if (revoked && (world->now >= cluster->until || sim_chance(world, 200))) {
         reinstall(cluster, revoked);
     } else if (!revoked && world->now < cluster->until && sim_chance(world, 50)) {
-        const struct hm_name *name =
-            &cluster->nodes[sim_between(world, cluster->control_count, cluster->count - 1)]
-                 .config.name;
+        size_t slot = (size_t)sim_between(world, first_revocable_slot(cluster), cluster->count - 1);
+        const struct hm_name *name = &cluster->nodes[slot].config.name;
+        cluster->nodes[slot].may_be_revoked = true;
         sim_trace(world, "%s: revoke", name->text);
         cluster_ask(
             leader, CONNECTION,

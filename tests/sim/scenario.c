@@ -437,6 +437,7 @@ const struct sim_kind sim_core_scenarios[] = {
     {"boot_not_persisted", scenario_boot_not_persisted},
     {"failure_after_restart", scenario_failure_after_restart},
     {"node_rollback", scenario_node_rollback},
+    {"control_revoked", scenario_control_revoked},
     {"replaced", scenario_replaced},
     {"role_returns", scenario_role_returns},
     {"role_ends_offline", scenario_role_ends_offline},

@@ -299,3 +299,31 @@ bool scenario_role_returns(uint64_t seed, bool loud, struct sim_totals *totals, 
     }
     return finish(why);
 }
+
+/* Runs small clusters with random faults until the operator has revoked and reinstalled a control
+ * node. Fails if that never happens, so that the simulation cannot lose this coverage unnoticed. */
+bool scenario_control_revoked(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
+{
+    const uint64_t attempts = 30;
+    (void)totals;
+    for (uint64_t i = 0; i < attempts; i++) {
+        cluster_init(&cluster, seed * attempts + i, loud);
+        cluster.control_count = 3;
+        cluster.dns_count = 1;
+        cluster.host_count = 1;
+        cluster.count = 5;
+        cluster.revokes = true;
+        cluster_start(&cluster);
+        cluster_run(&cluster, cluster.until + cluster.settle_ms);
+        cluster_check_end(&cluster);
+        bool has_failed = cluster.world.failed;
+        bool is_covered = cluster.reinstalled_controls > 0;
+        snprintf(why, 256, "%s", cluster.world.why);
+        cluster_fini(&cluster);
+        if (has_failed || is_covered) {
+            return !has_failed;
+        }
+    }
+    snprintf(why, 256, "the operator never revoked a control node");
+    return false;
+}
