@@ -310,6 +310,11 @@ struct listing {
     size_t count;
     bool none_healthy; /* no instance of the service is healthy, so failing instances are served */
     struct hm_setting_conflicts conflicts; /* conflicts of the service that is being listed */
+    /* A service entry is visited once for each address of its host, consecutively. Work that does
+     * not depend on the address is done only in the first visit. */
+    const struct hm_service *last_surveyed;
+    const struct hm_service *last_listed;
+    struct hm_bytes last_reason; /* the reason of `last_listed` */
 };
 
 /* Returns the service that owns a virtual host, even if the service has no instance now. Returns
@@ -406,7 +411,10 @@ static void survey_instance(void *context, const struct hm_catalog_instance *ins
 {
     struct listing *listing = context;
     listing->none_healthy = listing->none_healthy && !(instance->served && instance->healthy);
-    hm_setting_conflicts_add(&listing->conflicts, instance->service);
+    if (instance->service != listing->last_surveyed) {
+        listing->last_surveyed = instance->service;
+        hm_setting_conflicts_add(&listing->conflicts, instance->service);
+    }
 }
 
 static bool is_wanted(const struct listing *listing, const struct hm_catalog_instance *instance)
@@ -425,6 +433,10 @@ static void list_instance(void *context, const struct hm_catalog_instance *insta
     if (listing->count >= INSTANCES_MAX || !is_wanted(listing, instance)) {
         return;
     }
+    if (service != listing->last_listed) {
+        listing->last_listed = service;
+        listing->last_reason = reason_of(listing, instance);
+    }
     HM_APPEND(listing->items, listing->count) = (struct hm_instance_view){
         .service = service->name,
         .host_id = instance->host->id,
@@ -433,7 +445,7 @@ static void list_instance(void *context, const struct hm_catalog_instance *insta
         .weight = service->weight,
         .health = (uint8_t)hm_min(service->health, HM_HEALTH_FAILING),
         .served = instance->served && (instance->healthy || listing->none_healthy),
-        .reason = reason_of(listing, instance),
+        .reason = listing->last_reason,
         .passing = instance->served && instance->healthy,
         .tags = service->tags,
         .tags_count = service->tags_count,

@@ -170,29 +170,51 @@ static struct hm_site_setting *find_setting(const struct hm_site_settings *setti
 {
     struct hm_bytes setting = setting_of(tag);
     return HM_FIND(settings->items, settings->count, one,
-                   hm_bytes_equal(setting_of(one->tag), setting));
+                   strncmp(one->tag, tag, setting.size) == 0 &&
+                       setting_of(one->tag).size == setting.size);
 }
 
-static int compare_settings(const void *a, const void *b)
+/* Returns the index of the first setting that does not sort before `tag`. */
+static size_t find_position(const struct hm_site_settings *settings, const char *tag)
 {
-    return strcmp(((const struct hm_site_setting *)a)->tag,
-                  ((const struct hm_site_setting *)b)->tag);
+    size_t low = 0;
+    size_t high = settings->count;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (strcmp(settings->items[middle].tag, tag) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
 }
 
 static void merge_tag(struct hm_site_settings *settings, const struct hm_site_setting *setting)
 {
-    struct hm_site_setting *conflicting_cluster = find_setting(settings, setting->tag);
-    if (!conflicting_cluster && settings->count == HM_SITE_SETTINGS_MAX) {
-        conflicting_cluster = &settings->items[settings->count - 1];
-    }
-    if (!conflicting_cluster) {
-        HM_APPEND(settings->items, settings->count) = *setting;
-    } else if (compare_settings(setting, conflicting_cluster) < 0) {
-        *conflicting_cluster = *setting;
-    } else {
+    size_t position = find_position(settings, setting->tag);
+    if (position == HM_SITE_SETTINGS_MAX) {
         return;
     }
-    HM_SORT(settings->items, settings->count, compare_settings);
+    const struct hm_site_setting *same = find_setting(settings, setting->tag);
+    if (!same && settings->count < HM_SITE_SETTINGS_MAX) {
+        HM_APPEND(settings->items, settings->count) = *setting;
+    }
+    /* The tag replaces another value of its setting, or else the last item. */
+    size_t replaced = same ? (size_t)(same - settings->items) : settings->count - 1;
+    if (position <= replaced) {
+        memmove(&settings->items[position + 1], &settings->items[position],
+                (replaced - position) * sizeof *setting);
+        settings->items[position] = *setting;
+    }
+}
+
+void hm_site_settings_merge_set(struct hm_site_settings *settings,
+                                const struct hm_site_settings *other)
+{
+    HM_EACH(other->items, other->count, setting) {
+        merge_tag(settings, setting);
+    }
 }
 
 void hm_site_settings_merge(struct hm_site_settings *settings, enum hm_setting_scope scope,
@@ -250,7 +272,8 @@ const char *hm_site_settings_find_extra(const struct hm_site_settings *settings,
                                         const struct hm_site_settings *other)
 {
     HM_EACH(settings->items, settings->count, setting) {
-        if (!HM_FIND(other->items, other->count, one, compare_settings(one, setting) == 0)) {
+        size_t position = find_position(other, setting->tag);
+        if (position == other->count || strcmp(other->items[position].tag, setting->tag) != 0) {
             return setting->tag;
         }
     }

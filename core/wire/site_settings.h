@@ -67,6 +67,9 @@ struct hm_site_settings {
  * ignored. A full set keeps the tags that sort first. */
 void hm_site_settings_merge(struct hm_site_settings *settings, enum hm_setting_scope scope,
                             const struct hm_service *instance);
+/* Merges another set into the set, by the same rule, without parsing the tags again. */
+void hm_site_settings_merge_set(struct hm_site_settings *settings,
+                                const struct hm_site_settings *other);
 /* Returns a tag of `settings` that is not in `other`, or NULL. */
 const char *hm_site_settings_find_extra(const struct hm_site_settings *settings,
                                         const struct hm_site_settings *other);

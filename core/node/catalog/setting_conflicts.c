@@ -8,21 +8,41 @@ static struct hm_vhost_routes *find_vhost(const struct hm_setting_conflicts *con
     return slot == HM_INDEX_END ? NULL : &conflicts->vhosts[slot];
 }
 
+static void merge_routes(struct hm_vhost_routes *vhost, const struct hm_site_settings *routes)
+{
+    if (!hm_site_settings_find_extra(routes, &vhost->routes)) {
+        return;
+    }
+    if (vhost->is_shared) {
+        struct hm_site_settings copy = {0};
+        hm_site_settings_merge_set(&copy, &vhost->routes);
+        vhost->routes = copy;
+        vhost->is_shared = false;
+    }
+    hm_site_settings_merge_set(&vhost->routes, routes);
+}
+
 void hm_setting_conflicts_add(struct hm_setting_conflicts *conflicts,
                               const struct hm_service *instance)
 {
     HM_LOCAL(hm_site_settings, routes);
+    size_t earlier_vhost_count = conflicts->vhost_count;
     hm_site_settings_merge(&conflicts->of_service, HM_SETTINGS_OF_SERVICE, instance);
     hm_site_settings_merge(&routes, HM_SETTINGS_OF_VHOST, instance);
     HM_EACH(instance->vhosts, routes.count ? instance->vhosts_count : 0, vhost) {
         struct hm_vhost_routes *known = find_vhost(conflicts, vhost->name);
-        if (!known) {
+        if (known) {
+            merge_routes(known, &routes);
+        } else {
             hm_index_add(&conflicts->by_vhost, hm_hash(0, vhost->name),
                          (uint32_t)conflicts->vhost_count);
-            known = &HM_APPEND(conflicts->vhosts, conflicts->vhost_count);
-            *known = (struct hm_vhost_routes){.vhost = vhost->name};
+            HM_APPEND(conflicts->vhosts, conflicts->vhost_count) =
+                (struct hm_vhost_routes){.vhost = vhost->name, .routes = routes, .is_shared = true};
         }
-        hm_site_settings_merge(&known->routes, HM_SETTINGS_OF_VHOST, instance);
+    }
+    if (conflicts->vhost_count > earlier_vhost_count) {
+        HM_APPEND(conflicts->shared, conflicts->shared_count) = routes;
+        routes = (struct hm_site_settings){0};
     }
 }
 
@@ -44,8 +64,11 @@ const char *hm_setting_conflicts_find(const struct hm_setting_conflicts *conflic
 void hm_setting_conflicts_fini(struct hm_setting_conflicts *conflicts)
 {
     HM_EACH(conflicts->vhosts, conflicts->vhost_count, one) {
-        hm_site_settings_fini(&one->routes);
+        if (!one->is_shared) {
+            hm_site_settings_fini(&one->routes);
+        }
     }
+    HM_FREE_ALL(conflicts->shared, conflicts->shared_count, routes, hm_site_settings_fini(routes));
     hm_free(conflicts->vhosts);
     hm_index_fini(&conflicts->by_vhost);
     hm_site_settings_fini(&conflicts->of_service);

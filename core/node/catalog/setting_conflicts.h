@@ -8,6 +8,8 @@
 struct hm_vhost_routes {
     struct hm_bytes vhost; /* borrowed from an instance */
     struct hm_site_settings routes;
+    /* `routes` is borrowed from `shared`, and is copied when another instance adds a route. */
+    bool is_shared;
 };
 
 /* The settings in effect for one service. A zeroed struct is valid, and has no instance. */
@@ -16,6 +18,9 @@ struct hm_setting_conflicts {
     struct hm_vhost_routes *vhosts; /* only the virtual hosts that have routes */
     size_t vhost_count;
     struct hm_index by_vhost;
+    /* The routes of each instance that was the first to have routes for some virtual host. */
+    struct hm_site_settings *shared;
+    size_t shared_count;
 };
 
 /* Adds an instance, which must stay valid until hm_setting_conflicts_fini. */
