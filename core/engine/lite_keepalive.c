@@ -1,16 +1,14 @@
 #include "core/engine/lite_keepalive.h"
 
 #include "core/wire/host_config.h"
+#include "core/wire/service_rules.h"
 #include "core/wire/tags.h"
 
 #define LEASE_MS_MIN 1000u
 
 static bool is_vhost(struct hm_bytes name)
 {
-    return name.size > 0 && name.size <= HM_DOMAIN_MAX &&
-           !HM_FIND(name.data, name.size, c,
-                    !((*c >= 'a' && *c <= 'z') || (*c >= '0' && *c <= '9') || *c == '-' ||
-                      *c == '.' || *c == '_' || *c == '*'));
+    return hm_name_is_vhost(name) && !HM_FIND(name.data, name.size, c, *c >= 'A' && *c <= 'Z');
 }
 
 static const char *problem_of_service(const struct hm_service *service)
@@ -26,6 +24,10 @@ static const char *problem_of_service(const struct hm_service *service)
     }
     if (service->checked) {
         return "lite clients do not support health checks";
+    }
+    HM_LOCAL(hm_buf, why);
+    if (!hm_service_is_valid(service, &why)) {
+        return "a service has an invalid tag or site setting";
     }
     return hm_tags_renamed_error(service->tags, service->tags_count);
 }

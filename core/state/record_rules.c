@@ -4,6 +4,7 @@
 #include "core/state/scopes.h"
 #include "core/state/state_internal.h"
 #include "core/wire/host_config.h"
+#include "core/wire/service_rules.h"
 
 #include <stdio.h>
 
@@ -45,6 +46,11 @@ bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_
                              struct hm_bytes committed, const struct hm_claim *claims,
                              uint32_t count, struct hm_outcome *out)
 {
+    HM_LOCAL(hm_buf, why);
+    if (hm_state_feature(state) >= HM_FEATURE_1_1 && hm_service_rules_reject(next->config, &why)) {
+        hm_state_refuse(out, HM_BAD_ARGUMENT, "%s", hm_buf_text(&why));
+        return true;
+    }
     uint32_t held_count;
     const struct hm_claim *held = hm_claims_of(&state->claims, &next->host, &held_count);
     size_t added = hm_host_config_cost(next->config);

@@ -5,6 +5,7 @@
  * ignored if the previous run did not write it, because services may have been withdrawn during
  * that run. */
 #include "core/roles/host_calls.h"
+#include "core/wire/service_rules.h"
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 
@@ -35,7 +36,8 @@ bool hm_host_continue(struct hm_host *host, struct hm_host_service *own)
     HM_LOCAL(hm_buf, why);
     if (same) {
         hm_buf_printf(&why, "already registered by %s", same->place ? same->place : "a command");
-    } else if (hm_host_services_have_room(services, &own->service, &why)) {
+    } else if (hm_service_is_valid(&own->service, &why) &&
+               hm_host_services_have_room(services, &own->service, &why)) {
         const char *renamed = hm_tags_renamed_error(own->service.tags, own->service.tags_count);
         if (renamed) { /* the service stays registered, and nginx denies all clients */
             hm_module_log(host->ctx, HM_LOG_ERROR, "invalid saved announcement",

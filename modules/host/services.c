@@ -1,19 +1,14 @@
 #include "modules/host/services.h"
 
 #include "core/base/hash.h"
-#include "core/base/utf8.h"
 #include "core/conf/networks.h"
 #include "core/conf/value.h"
-#include "core/wire/site_settings.h"
+#include "core/wire/service_rules.h"
+#include "core/wire/tags.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
-
-/* Maximum number of virtual hosts of all services together: the most that one request may claim. */
-#define VHOSTS_MAX 4096u
-/* Maximum size of all services in one write, whose limit is 1 MiB. */
-#define BYTES_MAX (900u << 10)
 
 static struct hm_bytes lower_copy(struct hm_bytes text)
 {
@@ -124,6 +119,15 @@ void hm_host_services_take(struct hm_host_services *services, const struct hm_ho
     HM_REMOVE(services->items, services->count, at, 1);
 }
 
+static struct hm_service_usage measure_usage(const struct hm_host_services *services)
+{
+    struct hm_service_usage usage = {0};
+    HM_EACH(services->items, services->count, item) {
+        hm_service_usage_add(&usage, &(*item)->service);
+    }
+    return usage;
+}
+
 bool hm_host_services_add_vhosts(struct hm_host_services *services, const struct hm_name *name,
                                  const struct hm_domain *vhosts, uint32_t count)
 {
@@ -143,6 +147,14 @@ bool hm_host_services_add_vhosts(struct hm_host_services *services, const struct
             service->vhosts[service->vhosts_count++].name = hm_bytes_copy(vhosts[i].name);
         }
     }
+    /* The cluster would reject all services of a host that exceeds a limit. */
+    HM_LOCAL(hm_buf, why);
+    struct hm_service_usage usage = measure_usage(services);
+    if (!hm_service_usage_fits(&usage, &why)) {
+        while (service->vhosts_count > before) {
+            hm_bytes_free(service->vhosts[--service->vhosts_count].name);
+        }
+    }
     return service->vhosts_count > before;
 }
 
@@ -152,51 +164,15 @@ void hm_host_services_fini(struct hm_host_services *services)
     *services = (struct hm_host_services){0};
 }
 
-/* Appends text from outside in quotation marks, with control characters escaped. */
-static void append_quoted(struct hm_buf *why, const void *text, size_t size)
-{
-    char copy[256];
-    size_t shown = size < sizeof copy ? size : sizeof copy - 1;
-    memcpy(copy, text, shown);
-    copy[shown] = '\0';
-    hm_buf_append_text(why, HM_QUOTED(copy));
-}
-
 bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *why)
 {
     if (!hm_conf_name_fits(HM_CONF_SERVICE, service->name.text)) {
-        append_quoted(why, service->name.text, service->name.size);
-        hm_buf_printf(why, " is not a service name: %s",
+        hm_buf_printf(why, "%s is not a service name: %s", HM_QUOTED(service->name.text),
                       hm_conf_type_terms(HM_CONF_SERVICE)->example);
         return false;
     }
-    if (service->port == 0) {
-        hm_buf_append_text(why, "invalid port 0: use a port from 1 to 65535");
+    if (!hm_service_is_valid(service, why)) {
         return false;
-    }
-    struct hm_addr address = hm_tags_address(service->tags, service->tags_count);
-    unsigned addresses = 0;
-    for (uint32_t i = 0; i < service->tags_count; i++) {
-        const struct hm_name *tag = &service->tags[i].name;
-        bool is_address = hm_bytes_begin(hm_name_bytes(tag), hm_bytes_of_text(HM_ADDRESS_TAG));
-        bool is_tag = tag->size > 0 && hm_utf8_is_plain(hm_name_bytes(tag));
-        if (!is_tag || (is_address && (addresses++ || hm_addr_is_none(&address)))) {
-            append_quoted(why, tag->text, tag->size);
-            hm_buf_append_text(why, is_tag
-                                        ? " is invalid: a service can have only one address, which "
-                                          "must be an IP address that other machines can reach"
-                                        : HM_NO_TAG);
-            return false;
-        }
-    }
-    for (uint32_t i = 0; i < service->vhosts_count; i++) {
-        if (!hm_name_is_vhost(service->vhosts[i].name)) {
-            append_quoted(why, service->vhosts[i].name.data, service->vhosts[i].name.size);
-            hm_buf_append_text(
-                why, " is not a valid virtual host: use a domain name without a trailing dot, such "
-                     "as shop.corp.internal, and Punycode (xn--) for non-ASCII names");
-            return false;
-        }
     }
     const char *renamed = hm_tags_renamed_error(service->tags, service->tags_count);
     if (renamed) {
@@ -216,39 +192,18 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
             return false;
         }
     }
-    return hm_site_settings_are_valid(service, why);
-}
-
-/* Returns an upper bound on the service's size in a write, including the claims of its virtual
- * hosts. */
-static size_t bytes_of(const struct hm_service *service)
-{
-    return 200 + service->tags_count * sizeof(struct hm_label) +
-           HM_SUM(service->vhosts, service->vhosts_count, vhost,
-                  2 * vhost->name.size + service->name.size + 8);
+    return true;
 }
 
 bool hm_host_services_have_room(const struct hm_host_services *services,
                                 const struct hm_service *more, struct hm_buf *why)
 {
-    size_t vhosts = more->vhosts_count;
-    vhosts += HM_SUM(services->items, services->count, one, (*one)->service.vhosts_count);
-    size_t bytes = bytes_of(more);
-    bytes += HM_SUM(services->items, services->count, one, bytes_of(&(*one)->service));
-    if (bytes > BYTES_MAX) {
-        hm_buf_append_text(why, "the tags and virtual hosts of this host's services exceed the "
-                                "total size limit; shorten or remove some");
-        return false;
-    }
     if (services->count >= HM_HOST_SERVICES_MAX) {
         hm_buf_printf(why, "this host has reached the limit of %u services", //
                       HM_HOST_SERVICES_MAX);
         return false;
     }
-    if (vhosts > VHOSTS_MAX) {
-        hm_buf_printf(why, "this host would have %zu virtual hosts, but the limit is %u", vhosts,
-                      VHOSTS_MAX);
-        return false;
-    }
-    return true;
+    struct hm_service_usage usage = measure_usage(services);
+    hm_service_usage_add(&usage, more);
+    return hm_service_usage_fits(&usage, why);
 }

@@ -10,6 +10,7 @@
 #include "core/node/catalog/service_index.h"
 #include "core/state/authorization.h"
 #include "core/wire/host_config.h"
+#include "core/wire/service_rules.h"
 #include "core/wire/signatures.h"
 
 #include <string.h>
@@ -315,6 +316,10 @@ enum hm_status hm_catalog_push(struct hm_catalog *catalog, const struct hm_host_
     }
     struct hm_host_state bare = {state->host, state->version, hm_signature_cut(state->config)};
     if (!hm_id_is_none(&entry->host.lease_holder) && !hm_host_config_fits_lite(bare.config)) {
+        return HM_BAD_BYTES;
+    }
+    HM_LOCAL(hm_buf, why);
+    if (hm_service_rules_reject(bare.config, &why)) {
         return HM_BAD_BYTES;
     }
     enum hm_status status = apply_config(catalog, entry, &bare, true);

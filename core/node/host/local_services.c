@@ -8,6 +8,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/roles/host_calls.h"
 #include "core/wire/host_config.h"
+#include "core/wire/service_rules.h"
 #include "core/wire/signatures.h"
 
 #include <stdio.h>
@@ -15,7 +16,6 @@
 #define REQUEST_AGAIN_MS 5000u
 /* Extra delay per member, which limits all hosts to 20 retries per second. */
 #define EACH_MEMBER_MS  50u
-#define CLAIMS_MAX      4096u
 #define REFUSED_WAIT_MS 1000u
 
 /* The host config of this node, as its modules publish it. */
@@ -101,8 +101,8 @@ static void pump_host(struct hm_node *node)
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_message request = HM_MSG(request_host, .state = local_state(node));
-    request.request_host.claims_count = hm_host_config_claims(hm_buf_view(&own->config), CLAIMS_MAX,
-                                                              &arena, &request.request_host.claims);
+    request.request_host.claims_count = hm_host_config_claims(
+        hm_buf_view(&own->config), HM_HOST_VHOSTS_MAX, &arena, &request.request_host.claims);
     own->submitted = own->version;
     own->submit_call = hm_outgoing_submit(node, &request, HM_CALL_HOST, 0, HM_NEVER);
 }

@@ -355,6 +355,21 @@ TEST(only_root_gives_addresses)
     fixture_fini(&ctx);
 }
 
+/* The cluster would reject all services of the host because of the invalid service. */
+TEST(an_invalid_saved_announcement_is_dropped)
+{
+    struct hm_module_ctx ctx;
+    HM_LOCAL(hm_buf, error);
+    struct hm_service services[] = {{.name = hm_name_of("a.b"), .port = 80, .weight = 100},
+                                    {.name = hm_name_of("web"), .port = 81, .weight = 100}};
+    fixture_init(&ctx, &hm_host_module, true);
+    hm_message_encode(&ctx.kept,
+                      &HM_MSG(node_announcements, .services = services, .services_count = 2));
+    assert_int_equal(fixture_start(&ctx, NEEDED, &error), HM_OK);
+    expect_services(&ctx, "web:81");
+    fixture_fini(&ctx);
+}
+
 /* Only an autoscaler may drain the host remotely. */
 TEST(autoscalers_drain_the_host)
 {

@@ -27,6 +27,7 @@ unit_tests += [
   ['secure_members', files('test_secure_members.c'), [node_cluster]],
   ['secure_services', files('test_secure_services.c'), [node_cluster]],
   ['secure_views', files('test_secure_views.c'), [node_cluster]],
+  ['service_rules', files('test_service_rules.c'), [node_cluster]],
 ]
 
 if get_option('b_sanitize') == 'none'

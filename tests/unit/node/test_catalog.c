@@ -224,21 +224,19 @@ TEST(higher_version_wins, set_up, tear_down)
 
 TEST(pushes_end_at_a_bound, set_up, tear_down)
 {
-    static uint8_t text[250];
-    static struct hm_domain sites[16];
-    static struct hm_service services[250];
+    char text[HM_NAME_MAX + 1] = "";
+    static struct hm_label tags[HM_TAGS_MAX];
+    static struct hm_service services[400];
     struct fixture *fixture = *given;
     const struct hm_host_config large = {.services = services,
                                          .services_count = HM_COUNT(services)};
-    memset(text, 'a', sizeof text);
-    HM_EACH(sites, HM_COUNT(sites), site) {
-        site->name = (struct hm_bytes){text, sizeof text};
+    memset(text, 'a', HM_NAME_MAX);
+    HM_EACH(tags, HM_COUNT(tags), tag) {
+        tag->name = hm_name_of(text);
     }
     HM_EACH(services, HM_COUNT(services), one) {
-        *one = (struct hm_service){.name = hm_name_of("web"),
-                                   .port = 80,
-                                   .vhosts = sites,
-                                   .vhosts_count = HM_COUNT(sites)};
+        *one = (struct hm_service){
+            .name = hm_name_of("web"), .port = 80, .tags = tags, .tags_count = HM_COUNT(tags)};
     }
     uint8_t number = 0;
     enum hm_status status;
@@ -249,7 +247,7 @@ TEST(pushes_end_at_a_bound, set_up, tear_down)
         status = push(fixture, number, 1, 1, &large);
     } while (status == HM_OK && number < 200);
     assert_int_equal(status, HM_FULL);
-    assert_in_range(number, 100, 140);
+    assert_in_range(number, 145, 170); /* 128 MiB in configs of about 850 KiB */
     leave(fixture, 1);
     assert_int_equal(push(fixture, number, 1, 1, &large), HM_OK);
     commit(fixture, 2, 1, 2, &large);
@@ -716,7 +714,7 @@ TEST(a_config_is_kept_whole, set_up, tear_down)
     for (uint64_t seq = 1; seq <= 50; seq++) {
         hm_message_generate(&random, HM_MSG_host_config, &arena, &config);
         hm_message_make_plain(&config, &arena);
-        assert_int_equal(push(fixture, 1, 1, seq, &config.host_config), HM_OK);
+        commit(fixture, 1, 1, seq, &config.host_config); /* committed configs need not be valid */
         hm_buf_clear(&expected);
         hm_buf_clear(&kept);
         hm_message_encode(&expected, &config);

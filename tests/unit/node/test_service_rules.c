@@ -1,0 +1,154 @@
+/* Tests that receivers enforce the rules for a host's services, and that services which release 1.0
+ * committed without these rules cannot stall a control node. */
+#include "core/node/catalog/setting_conflicts.h"
+#include "tests/publish_config.h"
+#include "tests/unit/secure_world.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#define ADDRESS_COUNT 32u
+
+static void publish_config(struct cluster *cluster, struct hm_host_config config)
+{
+    hm_module_publish_config(cluster->nodes[HOST]->modules, &config);
+    hm_node_tick(cluster->nodes[HOST], cluster->now);
+    drain(cluster, HOST);
+    run_for(cluster, 1500);
+}
+
+/* Returns service "app" on `count` ports, each with the most virtual hosts and routes. */
+static struct hm_host_config build_large_config(struct hm_arena *arena, uint16_t count)
+{
+    char text[HM_NAME_MAX];
+    struct hm_label *routes = hm_arena_alloc(arena, HM_TAGS_MAX, sizeof *routes);
+    struct hm_service *services = hm_arena_alloc(arena, count, sizeof *services);
+    for (unsigned i = 0; i < HM_TAGS_MAX; i++) {
+        snprintf(text, sizeof text, "route=/p%u=app", i);
+        routes[i].name = hm_name_of(text);
+    }
+    for (uint16_t port = 1; port <= count; port++) {
+        struct hm_domain *vhosts = hm_arena_alloc(arena, HM_VHOSTS_MAX, sizeof *vhosts);
+        for (unsigned i = 0; i < HM_VHOSTS_MAX; i++) {
+            snprintf(text, sizeof text, "v%u-%u.example", port, i);
+            vhosts[i].name = hm_arena_copy(arena, hm_bytes_of_text(text));
+        }
+        services[port - 1] = (struct hm_service){.name = hm_name_of("app"),
+                                                 .port = port,
+                                                 .weight = 1,
+                                                 .tags = routes,
+                                                 .tags_count = HM_TAGS_MAX,
+                                                 .vhosts = vhosts,
+                                                 .vhosts_count = HM_VHOSTS_MAX};
+    }
+    return (struct hm_host_config){.services = services, .services_count = count};
+}
+
+static void expect_instances(const struct cluster *cluster, size_t count)
+{
+    assert_int_equal(instances(cluster, leader_of(cluster), "app"), count);
+    assert_int_equal(instances(cluster, DNS, "app"), count);
+}
+
+TEST(test_receivers_enforce_the_limits)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster;
+    begin(&cluster);
+    publish_config(&cluster, build_large_config(&arena, 65));
+    expect_instances(&cluster, 0);
+
+    struct hm_host_config many_tags = build_large_config(&arena, 512);
+    HM_EACH(many_tags.services, many_tags.services_count, service) {
+        service->vhosts_count = 1;
+    }
+    publish_config(&cluster, many_tags);
+    expect_instances(&cluster, 0);
+
+    publish_config(&cluster, build_large_config(&arena, 64));
+    expect_instances(&cluster, 64);
+    finish(&cluster);
+}
+
+TEST(test_receivers_enforce_the_syntax)
+{
+    static const struct {
+        const char *name;
+        uint16_t port;
+        const char *tag;
+        const char *vhost;
+    } invalid[] = {
+        {"a.b", 80, "v1", "shop.example"},
+        {"shop", 0, "v1", "shop.example"},
+        {"shop", 80, "route=/a/../b=app", "shop.example"},
+        {"shop", 80, "sticky=a;b", "shop.example"},
+        {"shop", 80, "own-address=nowhere", "shop.example"},
+        {"shop", 80, "v1", "shop example"},
+    };
+    struct cluster cluster;
+    begin(&cluster);
+    HM_EACH(invalid, HM_COUNT(invalid), row) {
+        struct hm_label tag = {hm_name_of(row->tag)};
+        struct hm_domain vhost = {hm_bytes_of_text(row->vhost)};
+        struct hm_service services[] = {{.name = hm_name_of("app"), .port = 80, .weight = 1},
+                                        {.name = hm_name_of(row->name),
+                                         .port = row->port,
+                                         .weight = 1,
+                                         .tags = &tag,
+                                         .tags_count = 1,
+                                         .vhosts = &vhost,
+                                         .vhosts_count = 1}};
+        publish_config(&cluster,
+                       (struct hm_host_config){.services = services, .services_count = 2});
+        expect_instances(&cluster, 0);
+    }
+    finish(&cluster);
+}
+
+/* Returns the processor time of a `services` query at the leader. */
+static clock_t measure_query(struct cluster *cluster)
+{
+    clock_t start_time = clock();
+    tell(cluster, leader_of(cluster), &HM_MSG(services_query));
+    await_reply(cluster);
+    return clock() - start_time;
+}
+
+TEST(test_a_config_of_level_1_0_is_served_and_merged_once_per_entry)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster = {.feature = HM_FEATURE_1_0};
+    struct hm_address addresses[ADDRESS_COUNT];
+    struct hm_host_config config = build_large_config(&arena, 65);
+    start_seven(&cluster);
+    publish_config(&cluster, config);
+    expect_instances(&cluster, 65);
+    clock_t time_with_one_address = measure_query(&cluster);
+
+    for (uint8_t i = 0; i < ADDRESS_COUNT; i++) {
+        addresses[i].addr = (struct hm_addr){.family = 4, .ip = {10, 9, i, 1}};
+    }
+    config.addresses = addresses;
+    config.addresses_count = ADDRESS_COUNT;
+    publish_config(&cluster, config);
+    expect_instances(&cluster, 65 * ADDRESS_COUNT);
+    assert_true(measure_query(&cluster) < 8 * time_with_one_address + CLOCKS_PER_SEC / 20);
+    finish(&cluster);
+}
+
+TEST(test_a_route_of_one_virtual_host_does_not_affect_another)
+{
+    HM_LOCAL(hm_setting_conflicts, conflicts);
+    struct hm_label routes[] = {{hm_name_of("route=/api=old")}, {hm_name_of("route=/api=new")}};
+    struct hm_domain vhosts[] = {{hm_bytes_of_text("a.example")}, {hm_bytes_of_text("b.example")}};
+    const struct hm_service services[] = {
+        {.tags = &routes[0], .tags_count = 1, .vhosts = vhosts, .vhosts_count = 2},
+        {.tags = &routes[1], .tags_count = 1, .vhosts = &vhosts[0], .vhosts_count = 1},
+        {.tags = &routes[0], .tags_count = 1, .vhosts = &vhosts[1], .vhosts_count = 1}};
+    HM_EACH(services, HM_COUNT(services), service) {
+        hm_setting_conflicts_add(&conflicts, service);
+    }
+    assert_string_equal(hm_setting_conflicts_find(&conflicts, &services[0]), "route=/api=new");
+    assert_null(hm_setting_conflicts_find(&conflicts, &services[1]));
+    assert_null(hm_setting_conflicts_find(&conflicts, &services[2]));
+}
