@@ -148,6 +148,12 @@ static int run_allow(struct hm_given *given)
         hm_buf_printf(&text, "Allowed roles of %s: ", result.authorization.name.text);
         put_labels(result.authorization.roles, result.authorization.roles_count, 0, &text);
         hm_buf_append_text(&text, result.authorization.roles_count ? "\n" : "none\n");
+        if (answer.reason.size) {
+            hm_buf_printf(&text, "%.*s\n", HM_TEXT(answer.reason));
+        } else if (command->undo) {
+            hm_complain("warning: earlier tokens for this name can still restore the role. Repeat "
+                        "this command when all nodes run release 1.1");
+        }
     } else {
         hm_buf_printf(&text, "Updated the authorization of %s.\n", command->name.text);
     }

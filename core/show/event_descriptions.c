@@ -153,6 +153,10 @@ static void put_authorization(struct hm_buf *out, const struct hm_change *change
         hm_buf_append_text(out, change->present ? " changed" : " deleted");
         return;
     }
+    if (hm_bytes_begin(change->key, hm_bytes_of_text("demoted/"))) {
+        hm_buf_printf(out, " invalidates the earlier tokens of %s", authorization.name.text);
+        return;
+    }
     hm_buf_printf(out, "%s%s%s", authorization.name.size ? " of " : "", authorization.name.text,
                   authorization.revoked       ? " is revoked"
                   : authorization.roles_count ? " allows"

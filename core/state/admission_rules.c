@@ -141,13 +141,19 @@ static bool is_named_by_token(const struct admission *admission)
            hm_name_equal_nocase(&nginx, &admission->name);
 }
 
+/* Returns true if the token was issued before the revocation or demotion at `path`. */
+static bool predates_record(const struct hm_state *state, struct hm_authorization_record_path path,
+                            struct admission *admission)
+{
+    struct hm_authorization record;
+    return hm_authorization_get(&state->view, path, &admission->arena, &record) &&
+           admission->token.terms.issued_ms <= record.away_ms;
+}
+
 static bool predates_revocation(const struct hm_state *state, const struct hm_name *name,
                                 struct admission *admission)
 {
-    struct hm_authorization revocation;
-    return hm_authorization_get(&state->view, hm_authorization_path("revoked", name),
-                                &admission->arena, &revocation) &&
-           admission->token.terms.issued_ms <= revocation.away_ms;
+    return predates_record(state, hm_authorization_path("revoked", name), admission);
 }
 
 static bool check_token(const struct hm_state *state, struct admission *admission,
@@ -159,7 +165,10 @@ static bool check_token(const struct hm_state *state, struct admission *admissio
     admission->is_repeated = admission->own.token == id && admission->own.is_joining;
     token.used = admission->is_repeated ? 0 : token.used;
     const char *end = hm_token_end(&token, admission->time_ms);
-    if (end) {
+    if (name->size && predates_record(state, hm_authorization_demotion_path(name), admission)) {
+        hm_state_refuse(out, HM_DENIED, "token %08x was issued before a role of %s was removed", id,
+                        name->text);
+    } else if (end) {
         hm_state_refuse(out, HM_DENIED, "token %08x is %s", id, end);
     } else if (name->size && !is_named_by_token(admission)) {
         hm_state_refuse(out, HM_DENIED, "token %08x is only for the name %s", id, name->text);
@@ -592,6 +601,12 @@ void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *re
                .becomes_control = request->control && grants_role(&admission, "control"),
                .roles = token->terms.roles,
                .roles_count = token->default_roles ? 0 : token->terms.roles_count);
+    HM_LOCAL(hm_buf, notice);
+    if (admission.replaced.name.size) { /* answers are not stored, so no feature level applies */
+        hm_buf_printf(&notice, "replaced an offline machine of the same name, last seen at %s",
+                      HM_IP_TEXT(&admission.replaced.addr));
+        message.enroll_answer.reason = hm_buf_view(&notice);
+    }
     list_controls(&state->view, request, &admission.arena, &message.enroll_answer);
     list_zones(state, &admission.arena, &message.enroll_answer);
     hm_state_set_result(state, &message, out);

@@ -129,6 +129,17 @@ struct hm_authorization_record_path hm_authorization_key_path(const struct hm_id
     return path;
 }
 
+struct hm_authorization_record_path hm_authorization_demotion_path(const struct hm_name *name)
+{
+    struct hm_name machine = *name;
+    if (!hm_authorization_is_nginx_name(name, &machine)) {
+        /* Shorten a long name as in the name of its nginx instance. */
+        struct hm_name nginx = hm_authorization_nginx_of(name);
+        (void)hm_authorization_is_nginx_name(&nginx, &machine);
+    }
+    return hm_authorization_path("demoted", &machine);
+}
+
 bool hm_authorization_read(const struct hm_record *record, struct hm_arena *arena,
                            struct hm_authorization *out)
 {

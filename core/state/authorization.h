@@ -5,6 +5,7 @@
  *   node/NAME      the authorization record of a machine
  *   key/KEY        `name` is the machine that has this key; with `revoked`, the deny list
  *   revoked/NAME   tokens for this name that were issued before `away_ms` are invalid
+ *   demoted/NAME   the same after the removal of a role, for the names NAME and NAME-nginx
  *   lite/NAME      `key` is the ID and the key of the lite client that may have this name
  *   all-lites      any lite client may register under a free name
  *   exposed/ROLE   `name` was revoked, and could read the secrets of the role */
@@ -67,6 +68,8 @@ struct hm_authorization_record_path {
 struct hm_authorization_record_path hm_authorization_path(const char *word,
                                                           const struct hm_name *name);
 struct hm_authorization_record_path hm_authorization_key_path(const struct hm_id *id);
+/* Returns the path demoted/NAME, which is the same for a machine and its nginx instance. */
+struct hm_authorization_record_path hm_authorization_demotion_path(const struct hm_name *name);
 /* Returns the records whose keys begin with this word and a slash. */
 struct hm_range hm_authorization_range(const struct hm_view *view, const char *word);
 /* Decodes a record into `arena`. Returns false if `record` is NULL or malformed. */

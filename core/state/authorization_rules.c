@@ -2,9 +2,11 @@
 #include "core/state/authorization_rules.h"
 
 #include "core/base/words.h"
+#include "core/state/join_token_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/limits.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define BATCH_MAX 256u /* maximum number of changes in one event */
@@ -181,6 +183,9 @@ void hm_state_note_authorization(struct hm_state *state, const struct hm_member 
     }
     if (machine.is_control && !is_control) {
         HM_FILTER(roles.items, roles.count, role, !hm_name_is(&role->name, "control"));
+        if (!has_left && hm_state_feature(state) >= HM_FEATURE_1_1) {
+            hm_state_invalidate_named_tokens(state, &machine.name, out);
+        }
     }
     machine.roles = roles.items;
     machine.roles_count = roles.count;
@@ -331,6 +336,40 @@ static const struct hm_label *find_used_role(const struct hm_view *view,
                    hm_roles_have(used.items, used.count, role->name.text));
 }
 
+/* Returns true if the list contains one of the request's roles. */
+static bool has_requested_role(const struct hm_request_allow *request, const struct hm_label *roles,
+                               uint32_t count)
+{
+    return HM_FIND(request->roles, request->roles_count, role,
+                   hm_roles_have(roles, count, role->name.text)) != NULL;
+}
+
+/* Invalidates the named tokens of a machine that loses roles, and describes the result in the
+ * outcome's reason. Former roles count too, because release 1.0 may have removed them. */
+static void invalidate_tokens(struct hm_state *state, const struct hm_request_allow *request,
+                              const struct hm_authorization *machine, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, notice);
+    struct hm_token_record token;
+    if (has_requested_role(request, machine->roles, machine->roles_count) ||
+        has_requested_role(request, machine->held_roles, machine->held_roles_count)) {
+        hm_state_invalidate_named_tokens(state, &machine->name, out);
+        hm_buf_append_text(&notice, "Earlier tokens for this name are now invalid.");
+    } else {
+        hm_buf_append_text(&notice, "The machine had no such role.");
+    }
+    if (hm_view_token(&state->view, machine->token, &arena, &token) &&
+        !hm_token_end(&token, state->time_ms) &&
+        has_requested_role(request, token.terms.roles, token.terms.roles_count)) {
+        hm_buf_printf(&notice,
+                      " The token that admitted the machine still grants the role: run `hivemind "
+                      "token revoke %08x`.",
+                      machine->token);
+    }
+    snprintf(out->reason, sizeof out->reason, "%s", hm_buf_text(&notice));
+}
+
 void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *request,
                      struct hm_outcome *out)
 {
@@ -351,6 +390,9 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         hm_state_refuse(out, HM_CONFLICT, "%s is using role %s", machine.name.text,
                         used->name.text);
         return;
+    }
+    if (request->undo && hm_state_feature(state) >= HM_FEATURE_1_1) {
+        invalidate_tokens(state, request, &machine, out);
     }
     hm_role_set_add(&roles, machine.roles, machine.roles_count);
     hm_role_set_add(&roles, request->roles, request->roles_count);

@@ -1,11 +1,13 @@
 /* The rules that create, revoke and expire join tokens. */
 #include "core/state/join_token_rules.h"
 
+#include "core/state/authorization_rules.h"
 #include "core/state/state_internal.h"
 #include "core/wire/offline_token.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define HM_STATE_TOKEN_USES_MAX                                       \
     1000u /* maximum uses of a token that is not offline or ephemeral \
@@ -208,6 +210,28 @@ bool hm_state_revoke_token(struct hm_state *state, uint32_t id, struct hm_outcom
         hm_state_put_token(state, &token, out);
     }
     return true;
+}
+
+void hm_state_invalidate_named_tokens(struct hm_state *state, const struct hm_name *name,
+                                      struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_authorization_record_path path = hm_authorization_demotion_path(name);
+    /* The time covers the offline tokens that the cluster has not seen yet. */
+    hm_authorization_put(
+        state, path,
+        &(struct hm_authorization){.name = *name, .away_ms = state->time_ms, .revoked = true}, out);
+    hm_authorization_trim(state, "demoted", HM_AUTHORIZATIONS_MAX, out);
+    /* Known tokens are also revoked, because the clock of their issuer may have been ahead. */
+    struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_TOKENS);
+    for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&arena)) {
+        struct hm_token_record token;
+        if (read_token(state->view.records.items[i], &arena, &token) && !token.revoked &&
+            strcmp(hm_authorization_demotion_path(&token.terms.name).text, path.text) == 0) {
+            token.revoked = true;
+            hm_state_put_token(state, &token, out);
+        }
+    }
 }
 
 void hm_decide_token(struct hm_state *state, const struct hm_request_token *request,

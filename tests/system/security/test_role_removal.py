@@ -18,7 +18,7 @@ def test_a_dns_server_without_its_role_stops_answering():
             until("it has a copy", lambda: is_served(server, "web") and (server.data / "state").exists())
             server.process.send_signal(signal.SIGSTOP)
             until("it is gone", lambda: "d1" not in c1.members())
-            done(c1, "allow --undo d1 dns")
+            assert "Earlier tokens for this name are now invalid" in done(c1, "allow --undo d1 dns")
             if restarts:
                 server.kill()
                 server.start()

@@ -18,6 +18,7 @@ struct world {
     struct hm_state *state;
     struct hm_replica replica;
     uint64_t now_ms;
+    uint32_t feature; /* level of the members that join; 0: the level of this release */
     struct hm_arena arena;
 };
 
@@ -62,7 +63,7 @@ static struct hm_member member_of(struct world *world, uint16_t key, const char 
         .name = hm_name_of(name),
         .addr = {.family = 4, .ip = {10, 0, (uint8_t)(key >> 8), (uint8_t)key}, .port = 9610},
         .boot = 1,
-        .feature = HM_FEATURE_LEVEL};
+        .feature = world->feature ? world->feature : HM_FEATURE_LEVEL};
     member.roles = split_roles(world, roles, &member.roles_count);
     return member;
 }
@@ -377,6 +378,8 @@ TEST(test_the_largest_enrollment_answer_fits)
             apply(&world, &HM_MSG(request_write, .changes = &change, .changes_count = 1)), HM_OK);
     }
     assert_int_equal(create(&world, terms_of(&world, 20, hm_buf_text(&roles), 1)), HM_OK);
+    assert_int_equal(admit(&world, by_root, 19, "new", "host"), HM_OK);
+    remove_member(&world, 19); /* the answer also reports the replacement */
     assert_int_equal(enroll(&world, 20, 20, "new", &answer), HM_OK);
     assert_int_equal(answer.controls_count, 8);
     assert_int_equal(answer.zones_count, 8);
@@ -606,6 +609,84 @@ TEST(test_roles_are_a_ceiling_and_a_demotion_ends_role_control)
     assert_int_equal(join(&world, 2, "a", "dns"), HM_OK);
     assert_true(is_allowed(&world, 2, "dns") && !is_allowed(&world, 2, "control"));
     assert_true(revoke_by(&world, "a", 0).had & HM_HAD_CONTROL);
+}
+
+TEST(test_an_enrollment_reports_the_machine_that_it_replaced)
+{
+    HM_LOCAL(world, world);
+    struct hm_enroll_answer answer = {0};
+    begin(&world);
+    assert_int_equal(admit(&world, by_root, 2, "a", "host"), HM_OK);
+    remove_member(&world, 2);
+    assert_int_equal(create(&world, terms_of(&world, 10, "host", 1)), HM_OK);
+    assert_int_equal(create(&world, terms_of(&world, 11, "host", 1)), HM_OK);
+    assert_int_equal(enroll(&world, 10, 3, "b", &answer), HM_OK);
+    assert_int_equal(answer.reason.size, 0);
+    assert_int_equal(enroll(&world, 11, 4, "a", &answer), HM_OK);
+    assert_true(hm_text_is(answer.reason,
+                           "replaced an offline machine of the same name, last seen at 10.0.0.2"));
+}
+
+static struct hm_token_terms named_terms(struct world *world, uint16_t token, const char *name,
+                                         const char *roles)
+{
+    struct hm_token_terms terms = terms_of(world, token, roles, 0);
+    terms.name = hm_name_of(name);
+    return terms;
+}
+
+TEST(test_removing_a_role_invalidates_earlier_named_tokens)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms used = named_terms(&world, 10, "a", "host nginx");
+    struct hm_token_terms unused = named_terms(&world, 11, "A", "host nginx");
+    struct hm_token_terms for_nginx = named_terms(&world, 12, "a-nginx", "nginx");
+    struct hm_token_terms for_other = named_terms(&world, 13, "b", "host nginx");
+    used.issued_ms += DAY_MS; /* the issuer's clock is ahead */
+    assert_int_equal(admit(&world, offline(&world, used), 2, "a", "host"), HM_OK);
+    assert_int_equal(allow(&world, "a", "nginx", true), HM_OK);
+    assert_true(is_member(&world, 2));
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, offline(&world, used), 3, "a", "host"), HM_DENIED);
+    assert_int_equal(admit(&world, offline(&world, unused), 3, "a", "host"), HM_DENIED);
+    assert_int_equal(admit(&world, offline(&world, unused), 3, "a-nginx", "nginx"), HM_DENIED);
+    assert_int_equal(admit(&world, offline(&world, for_nginx), 3, "a-nginx", "nginx"), HM_DENIED);
+    assert_int_equal(admit(&world, offline(&world, for_other), 4, "b", "host"), HM_OK);
+
+    struct hm_token_terms later = named_terms(&world, 14, "a", "host");
+    assert_int_equal(allow(&world, "a", "mistyped", true), HM_OK);
+    assert_int_equal(admit(&world, offline(&world, later), 3, "a", "host"), HM_OK);
+}
+
+TEST(test_a_demotion_invalidates_earlier_named_tokens)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms terms = named_terms(&world, 10, "a", "control host");
+    terms.uses = 1;
+    assert_int_equal(create(&world, terms), HM_OK);
+    assert_int_equal(admit(&world, by_root, 2, "a", "control host"), HM_OK);
+    assert_int_equal(join(&world, 2, "a", "host"), HM_OK);
+    assert_int_equal(enroll(&world, 10, 2, "a", NULL), HM_DENIED);
+}
+
+TEST(test_a_role_removal_of_level_1_0_must_be_repeated)
+{
+    HM_LOCAL(world, world);
+    world.feature = HM_FEATURE_1_0;
+    begin(&world);
+    struct hm_token_terms terms = named_terms(&world, 10, "a", "host dns");
+    assert_int_equal(admit(&world, offline(&world, terms), 2, "a", "host"), HM_OK);
+    uint64_t index = view_of(&world)->index;
+    assert_int_equal(allow(&world, "a", "dns", true), HM_OK);
+    assert_int_equal(view_of(&world)->index, index + 1); /* as on a voter of release 1.0 */
+    remove_member(&world, 2);
+
+    world.feature = HM_FEATURE_1_1;
+    assert_int_equal(join(&world, LEADER, "c1", "control"), HM_OK);
+    assert_int_equal(allow(&world, "a", "dns", true), HM_OK);
+    assert_int_equal(admit(&world, offline(&world, terms), 3, "a", "host"), HM_DENIED);
 }
 
 TEST(test_a_restored_node_rebinds_its_name)
