@@ -190,6 +190,7 @@ static void copy_enrollment(const struct hm_enroll_answer *answer, const struct 
                                 .becomes_control = answer->becomes_control,
                                 .member = peer->addr,
                                 .seen = answer->seen};
+    snprintf(out->notice, sizeof out->notice, "%.*s", HM_TEXT(answer->reason));
     for (uint32_t i = 0; i < answer->controls_count && i < HM_ENROLL_CONTROLS_MAX; i++) {
         out->controls[out->control_count++] = answer->controls[i].addr;
     }

@@ -45,6 +45,8 @@ struct hm_enrolled {
     size_t zone_count;
     struct hm_addr member; /* the member that answered */
     struct hm_addr seen;   /* this machine's address as that member sees it, port 0 */
+    /* A side effect of the enrollment that the operator must know about; usually empty. */
+    char notice[256];
 };
 
 /* Requests the cluster key, and blocks until a member responds or the timeout expires. Until its

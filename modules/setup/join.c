@@ -38,9 +38,10 @@ enum {
 };
 
 static const struct argp_option options[] = {
-    {"role", KEY_ROLE, "ROLES", 0,
+    {"roles", KEY_ROLE, "ROLES", 0,
      "Roles of the node: control,dns,host,http,nginx (default: dns and host; nginx if it is "
      "installed; control and http if the cluster has fewer than three control nodes)"},
+    {"role", KEY_ROLE, "ROLES", 0, "Same as --roles"},
     {"service", KEY_SERVICE, "NAME:PORT", 0, "Announce a service on this machine; can be repeated"},
     {"name", KEY_NAME, "NAME", 0, "Name of the node (default: the machine's host name)"},
     {"no-control", KEY_NO_CONTROL, NULL, 0, "Never make this machine a control node automatically"},
@@ -474,6 +475,9 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
     own->setup.seed = request.node_key ? NULL : &own->seed;
     fprintf(own->setup.dry_run ? stderr : stdout, "  received the cluster key from %s\n",
             HM_ADDR_TEXT(&response->member));
+    if (response->notice[0]) {
+        hm_complain("warning: node %s %s", request.name.text, response->notice);
+    }
     if (request.may_control && !is_configured && !response->becomes_control &&
         response->control_total < 3 && !response->role_count) {
         hm_complain("this machine will not become a control node: other machines are about to, or "
@@ -506,9 +510,9 @@ static int check_roles(const struct hm_setup *setup, bool moves)
     unsigned lacking = setup->roles ? ~setup->roles : 0;
     const char *why = NULL;
     if (setup->roles & HM_SETUP_NAMES && lacking & HM_SETUP_CONTROL) {
-        why = "role names requires role control. List all roles with --role";
+        why = "role names requires role control. List all roles with --roles";
     } else if (setup->service_count && lacking & HM_SETUP_HOST) {
-        why = "--service requires role host. List all roles with --role";
+        why = "--service requires role host. List all roles with --roles";
     } else if (moves && lacking & HM_SETUP_NGINX && access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
         why = "nginx on this machine is a member, but the new roles do not include nginx. List all "
               "roles with --role, or first remove nginx from the cluster:\n"

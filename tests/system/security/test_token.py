@@ -104,6 +104,24 @@ def test_any_member_gives_the_key():
         assert cluster.key.read_text()[:64] not in log
 
 
+def test_join_reports_a_replaced_machine():
+    """Also covers both spellings of --roles."""
+    needs("root", "mounts")
+    with network() as (cluster, _, machine):
+        def enroll_new_machine(roles_option):
+            script = 'mount -t tmpfs none /etc && mount -t tmpfs none /run && exec "$@"'
+            result = subprocess.run([*machine.inside, "unshare", "--mount", "sh", "-c", script, "sh",
+                                     HIVEMIND, "join", "--dry-run", "--name", "db", roles_option, "host", "-"],
+                                    env=ENVIRONMENT, input=create(cluster.nodes["c1"]) + "\n",
+                                    capture_output=True, text=True, timeout=60, check=False)
+            assert "received the cluster key" in result.stderr, result
+            return result.stderr
+
+        assert "replaced" not in enroll_new_machine("--role")
+        warning = f"node db replaced an offline machine of the same name, last seen at {machine.address}"
+        assert warning in enroll_new_machine("--roles")
+
+
 def test_token_is_typed():
     """`join -` asks for the token on a terminal, and shows nothing of it, but what comes after an interruption."""
     needs("root")
