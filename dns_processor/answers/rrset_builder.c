@@ -381,8 +381,8 @@ static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zo
     if (config->key.size && build->created[hm_dns_zone_index(zone)].above) {
         struct hm_dnssec_key key;
         uint8_t ds[HM_DNSSEC_DS_BYTES];
-        hm_dnssec_key_show(config->key.data[HM_DNSSEC_PUBLIC_AT - 1],
-                           config->key.data + HM_DNSSEC_PUBLIC_AT, &key);
+        hm_dnssec_key_from_public(config->key.data[HM_DNSSEC_PUBLIC_AT - 1],
+                                  config->key.data + HM_DNSSEC_PUBLIC_AT, &key);
         hm_dnssec_key_ds(&key, hm_dns_zone_name(zone), ds);
         *set = (struct hm_dns_set){.type = HM_DNS_DS, .ttl = config->settings.ttl_zone};
         hm_dns_set_add(set, (struct hm_bytes){ds, sizeof ds}, true, (struct hm_bytes){0});

@@ -56,7 +56,7 @@ static void ds_of(const struct hm_dnssec_state *state, const struct hm_dns_name 
                   uint8_t ds[HM_DNSSEC_DS_BYTES])
 {
     struct hm_dnssec_key key;
-    hm_dnssec_key_show(state->algorithm, state->keys[hm_dnssec_active(state)], &key);
+    hm_dnssec_key_from_public(state->algorithm, state->keys[hm_dnssec_active(state)], &key);
     hm_dnssec_key_ds(&key, zone, ds);
 }
 

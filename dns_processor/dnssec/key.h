@@ -41,8 +41,8 @@ HM_MUST_USE bool hm_dnssec_key_read(struct hm_bytes secret, struct hm_dnssec_key
  * a P-256 key match. */
 HM_MUST_USE bool hm_dnssec_key_import(struct hm_bytes secret, struct hm_dnssec_key *out);
 /* Initializes a key from its public part only. The key cannot sign. */
-void hm_dnssec_key_show(enum hm_dnssec_algorithm algorithm, const uint8_t *public_key,
-                        struct hm_dnssec_key *out);
+void hm_dnssec_key_from_public(enum hm_dnssec_algorithm algorithm, const uint8_t *public_key,
+                               struct hm_dnssec_key *out);
 
 static inline struct hm_bytes hm_dnssec_key_rdata(const struct hm_dnssec_key *key)
 {

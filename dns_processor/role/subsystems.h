@@ -92,7 +92,7 @@ struct hm_dns_subsystem {
     hm_ms (*deadline)(const struct hm_dns *dns);
     /* Returns true if the subsystem needs the committed images of the zone (committed_zones.h).
      * Called again, after `changed`, when settings of zones have changed. */
-    bool (*needs_image)(const struct hm_dns *dns, const struct hm_dns_named *zone);
+    bool (*needs_image)(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone);
     /* Called when a committed zone has a new image: its records changed, its serial was raised
      * by command, or the zone is new. Not called if only the serial changed because of other
      * zones. `zone` is the configured zone's name, even if the image is one of its reverse

@@ -503,9 +503,9 @@ look_further(struct hm_dns_answerer *answerer, const struct backends *backends,
 
 /* Answers from a zone image. Delegations and DS queries use the parent zone's image. Returns
  * false and writes nothing if there is no image, or for a delegation without the DO bit. */
-static bool answer_signed(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
-                          const struct hm_dns_query *query, const struct hm_dns_map *map,
-                          const struct hm_dns_zone *zone, bool tcp, enum hm_dns_rcode *rcode)
+static bool answer_from_image(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
+                              const struct hm_dns_query *query, const struct hm_dns_map *map,
+                              const struct hm_dns_zone *zone, bool tcp, enum hm_dns_rcode *rcode)
 {
     const struct hm_dns_name *apex = hm_dns_zone_name(zone);
     const struct hm_dns_zone *own = zone;
@@ -541,7 +541,7 @@ static enum hm_dns_rcode answer_beside(struct hm_dns_answerer *answerer, struct 
                                        bool tcp)
 {
     enum hm_dns_rcode rcode;
-    if (answer_signed(answerer, reply, query, map, zone, tcp, &rcode)) {
+    if (answer_from_image(answerer, reply, query, map, zone, tcp, &rcode)) {
         return rcode;
     }
     if (answer_ds(answerer, reply, query, map, tcp)) {
@@ -556,13 +556,14 @@ static enum hm_dns_rcode answer_beside(struct hm_dns_answerer *answerer, struct 
 }
 
 /* Inlined into both callers, which saves 30 instructions for each query. */
-#define INTO_BOTH static inline __attribute__((always_inline))
+#define ALWAYS_INLINE static inline __attribute__((always_inline))
 
 /* Looks up a query and writes the answer. Sets `number` to the zone's counter index if the name
  * is in a local zone. The `backends` are called only for the targets of aliases. */
-INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
-                                    const struct backends *backends, struct hm_dns_reply *reply,
-                                    const struct hm_dns_query *query, bool tcp, unsigned *number)
+ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
+                                        const struct backends *backends, struct hm_dns_reply *reply,
+                                        const struct hm_dns_query *query, bool tcp,
+                                        unsigned *number)
 {
     const struct hm_dns_map *map = hm_dns_map_of(answerer);
     const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(&query->name));
@@ -646,7 +647,7 @@ struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm
     if (rcode == HM_DNS_NOERROR) {
         rcode = look_up(answerer, NULL, &reply, &query, tcp, &zone);
     } else if (rcode == HM_DNS_NOTAUTH) {
-        return hm_dns_answer_signed(answerer, NULL, NULL, packet, tcp, out);
+        return hm_dns_answer_with_tsig(answerer, NULL, NULL, packet, tcp, out);
     } else if (answerer->updater && hm_dns_is_update(packet)) {
         return (struct hm_dns_answered){.outcome = HM_DNS_UPDATE};
     } else if ((answerer->transferrer && hm_dns_query_is_transfer(&query)) ||
@@ -717,7 +718,7 @@ static void append_given(struct hm_dns_reply *reply, const struct hm_dns_query *
 }
 
 /* Answers from the zones, under the replacement name of a filter if that name exists. */
-INTO_BOTH enum hm_dns_rcode
+ALWAYS_INLINE enum hm_dns_rcode
 look_up_filtered(struct hm_dns_answerer *answerer, const struct backends *backends,
                  struct hm_dns_reply *reply, const struct hm_dns_query *query,
                  const struct hm_dns_exchange *exchange, unsigned *number)
@@ -770,7 +771,7 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     bool is_notification = answerer->notified && hm_dns_is_notification(packet);
     if (query.rcode == HM_DNS_NOTAUTH ||
         ((is_transfer || is_notification) && !client->is_verified)) {
-        return hm_dns_answer_signed(answerer, filters, client, packet, client->tcp, out);
+        return hm_dns_answer_with_tsig(answerer, filters, client, packet, client->tcp, out);
     }
     if (query.rcode == HM_DNS_NOTIMP && answerer->updater && hm_dns_is_update(packet)) {
         return (struct hm_dns_answered){.outcome = HM_DNS_UPDATE};

@@ -123,10 +123,10 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
 
 /* Verifies a message's TSIG signature, if any, answers the message and signs the response.
  * Called by hm_dns_answer and hm_dns_answer_filtered. `client` is NULL without filters. */
-struct hm_dns_answered hm_dns_answer_signed(struct hm_dns_answerer *answerer,
-                                            const struct hm_dns_filters *filters,
-                                            const struct hm_dns_client *client,
-                                            struct hm_bytes packet, bool tcp, uint8_t *out);
+struct hm_dns_answered hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
+                                               const struct hm_dns_filters *filters,
+                                               const struct hm_dns_client *client,
+                                               struct hm_bytes packet, bool tcp, uint8_t *out);
 
 /* Returns the maximum response size for this query. */
 static inline size_t hm_dns_answer_limit(const struct hm_dns_answerer *answerer,

@@ -17,10 +17,10 @@ static size_t answer_briefly(const struct hm_dns_answerer *answerer, struct hm_b
     return hm_dns_reply_end(&reply, packet, query, rcode, answerer->udp_payload);
 }
 
-struct hm_dns_answered hm_dns_answer_signed(struct hm_dns_answerer *answerer,
-                                            const struct hm_dns_filters *filters,
-                                            const struct hm_dns_client *client,
-                                            struct hm_bytes packet, bool tcp, uint8_t *out)
+struct hm_dns_answered hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
+                                               const struct hm_dns_filters *filters,
+                                               const struct hm_dns_client *client,
+                                               struct hm_bytes packet, bool tcp, uint8_t *out)
 {
     const struct hm_dns_tsig_keys *keys = __atomic_load_n(&answerer->keys, __ATOMIC_ACQUIRE);
     uint8_t message[HM_DNS_UDP_MAX]; /* largest size of a query without its signature */

@@ -59,7 +59,7 @@ static void check_twice(const struct hm_conf_node *list, const struct hm_dns_set
         hm_arena_alloc(&arena, settings->zone_count, sizeof *configs);
     struct hm_dns_twice twice[HM_CONF_ERRORS_MAX];
     for (size_t i = 0; i < settings->zone_count; i++) {
-        configs[i] = hm_dns_record_config(&settings->zones[i]);
+        configs[i] = hm_dns_zone_settings_for_builder(&settings->zones[i]);
     }
     size_t count = hm_dns_build_twice(configs, settings->zone_count, twice, HM_CONF_ERRORS_MAX);
     for (size_t i = 0; i < count; i++) {
@@ -125,7 +125,8 @@ static void read_zones(const struct hm_conf_node *section, struct hm_dns_setting
                           HM_DNS_CLUSTER_ZONES_MAX);
             return;
         }
-        hm_dns_record_of(section, at, &out->arena, &out->zones[out->zone_count++], errors);
+        hm_dns_zone_settings_from_config(section, at, &out->arena, &out->zones[out->zone_count++],
+                                         errors);
     }
     if (errors->count == before) {
         check_twice(list, out, errors);

@@ -14,7 +14,7 @@ struct hm_dns_settings {
     unsigned tcp_connections;
     unsigned tcp_idle_ms;
     struct hm_arena arena; /* holds the data of `zones` */
-    struct hm_dns_record *zones;
+    struct hm_dns_zone_settings *zones;
     size_t zone_count;
 };
 

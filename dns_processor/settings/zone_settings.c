@@ -265,14 +265,14 @@ static void read_vhosts_allow(const struct hm_conf_node *section, struct hm_byte
 
 /* ---- records in the configuration ---- */
 
-static void add_file_item(struct hm_dns_record *out, const char *scope, struct hm_bytes tail,
+static void add_file_item(struct hm_dns_zone_settings *out, const char *scope, struct hm_bytes tail,
                           struct hm_bytes value)
 {
     out->parts[out->part_count++] = (struct hm_dns_file_item){scope, tail, value};
 }
 
 static void read_options(const struct hm_conf_node *zone, struct hm_arena *arena,
-                         struct hm_dns_record *out, struct hm_conf_errors *errors)
+                         struct hm_dns_zone_settings *out, struct hm_conf_errors *errors)
 {
     for (const struct hm_dns_option *option = hm_dns_options; option->name; option++) {
         HM_LOCAL(hm_buf, value);
@@ -319,7 +319,7 @@ static bool read_line(char *line, const char *zone, const struct hm_dns_name *or
 }
 
 static void read_records(const struct hm_conf_node *zone, const struct hm_dns_name *origin,
-                         struct hm_arena *arena, struct hm_dns_record *out,
+                         struct hm_arena *arena, struct hm_dns_zone_settings *out,
                          struct hm_conf_errors *errors)
 {
     const struct hm_conf_node *list = hm_conf_get(zone, "records");
@@ -362,12 +362,13 @@ static bool has_room(const struct hm_dns_name *zone)
     return hm_dns_name_prepend(hm_bytes_of_text("host"), zone, &below) == HM_OK;
 }
 
-void hm_dns_record_of(const struct hm_conf_node *section, const struct hm_conf_node *zone,
-                      struct hm_arena *arena, struct hm_dns_record *out,
-                      struct hm_conf_errors *errors)
+void hm_dns_zone_settings_from_config(const struct hm_conf_node *section,
+                                      const struct hm_conf_node *zone, struct hm_arena *arena,
+                                      struct hm_dns_zone_settings *out,
+                                      struct hm_conf_errors *errors)
 {
     struct hm_dns_name name;
-    *out = (struct hm_dns_record){.name = hm_conf_text(zone, "name")};
+    *out = (struct hm_dns_zone_settings){.name = hm_conf_text(zone, "name")};
     if (!parse_name(zone, out->name, "zone", NULL, &name, errors)) {
         return;
     }
@@ -440,21 +441,21 @@ static bool are_sound(const struct hm_zone_settings *settings)
     return sound;
 }
 
-enum hm_status hm_dns_record_read(const char *name, struct hm_bytes value, struct hm_arena *arena,
-                                  struct hm_dns_record *out)
+enum hm_status hm_dns_zone_settings_decode(const char *name, struct hm_bytes value,
+                                           struct hm_arena *arena, struct hm_dns_zone_settings *out)
 {
     struct hm_zone_settings settings;
     if (!hm_zone_settings_read(value, arena, &settings) || !are_sound(&settings)) {
         return HM_BAD_BYTES;
     }
-    *out = (struct hm_dns_record){.name = name, .settings = settings};
+    *out = (struct hm_dns_zone_settings){.name = name, .settings = settings};
     return HM_OK;
 }
 
-struct hm_dns_zone_config hm_dns_record_config(const struct hm_dns_record *record)
+struct hm_dns_zone_config hm_dns_zone_settings_for_builder(const struct hm_dns_zone_settings *zone)
 {
     return (struct hm_dns_zone_config){
-        .name = record->name, .settings = record->settings, .soa = hm_dns_soa_defaults};
+        .name = zone->name, .settings = zone->settings, .soa = hm_dns_soa_defaults};
 }
 
 /* ---- differences ---- */
@@ -482,8 +483,9 @@ static void put_list(struct hm_buf *out, const char *what, const struct hm_zone_
     }
 }
 
-void hm_dns_record_differences(const struct hm_dns_record *file,
-                               const struct hm_dns_record *committed, struct hm_buf *out)
+void hm_dns_zone_settings_print_diff(const struct hm_dns_zone_settings *file,
+                                     const struct hm_dns_zone_settings *committed,
+                                     struct hm_buf *out)
 {
     const struct hm_zone_settings *a = &file->settings;
     const struct hm_zone_settings *b = &committed->settings;

@@ -19,29 +19,32 @@ struct hm_dns_file_item {
 };
 
 /* The settings of a zone. Pointers refer to an arena that the owner of the struct holds. */
-struct hm_dns_record {
+struct hm_dns_zone_settings {
     const char *name; /* zone name in lower case, without the final dot */
     struct hm_zone_settings settings;
-    struct hm_dns_file_item *parts; /* set only if the record was read from a configuration */
+    struct hm_dns_file_item *parts; /* set only if the settings were read from a configuration */
     size_t part_count;
     bool consul; /* only from a configuration: `compat: consul` (consul_names.h) */
 };
 
 /* Reads a zone of the section `dns`. Adds all errors to `errors`; after an error only the name in
  * `out` is valid. */
-void hm_dns_record_of(const struct hm_conf_node *section, const struct hm_conf_node *zone,
-                      struct hm_arena *arena, struct hm_dns_record *out,
-                      struct hm_conf_errors *errors);
+void hm_dns_zone_settings_from_config(const struct hm_conf_node *section,
+                                      const struct hm_conf_node *zone, struct hm_arena *arena,
+                                      struct hm_dns_zone_settings *out,
+                                      struct hm_conf_errors *errors);
 
 /* Parses an untrusted committed record. Returns HM_BAD_BYTES and leaves `out` unchanged if it is
  * invalid. */
-HM_MUST_USE enum hm_status hm_dns_record_read(const char *name, struct hm_bytes value,
-                                              struct hm_arena *arena, struct hm_dns_record *out);
+HM_MUST_USE enum hm_status hm_dns_zone_settings_decode(const char *name, struct hm_bytes value,
+                                                       struct hm_arena *arena,
+                                                       struct hm_dns_zone_settings *out);
 
-/* Converts the settings for the builder (zone_builder.h); refers to `record`. */
-struct hm_dns_zone_config hm_dns_record_config(const struct hm_dns_record *record);
+/* Converts the settings for the builder (zone_builder.h); refers to `zone`. */
+struct hm_dns_zone_config hm_dns_zone_settings_for_builder(const struct hm_dns_zone_settings *zone);
 
 /* Appends a human-readable list of differences, such as "ttl.service 5s in the file, 10s
  * committed; nameservers". */
-void hm_dns_record_differences(const struct hm_dns_record *file,
-                               const struct hm_dns_record *committed, struct hm_buf *out);
+void hm_dns_zone_settings_print_diff(const struct hm_dns_zone_settings *file,
+                                     const struct hm_dns_zone_settings *committed,
+                                     struct hm_buf *out);

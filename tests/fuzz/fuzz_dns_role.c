@@ -28,7 +28,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 enum { PUT, REMOVE, ASK, ANSWER, DECIDE, TIME, UPDATE, EVENTS };
 
-static bool needs_all(const struct hm_dns *dns, const struct hm_dns_named *zone)
+static bool needs_all(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
     (void)dns;
     (void)zone;

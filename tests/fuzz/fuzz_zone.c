@@ -50,10 +50,10 @@ static void put_nameservers(struct hm_dns_build *build, const struct hm_zone_set
     hm_buf_fini(&error);
 }
 
-static void build_zone(const struct hm_dns_record *record, struct hm_arena *arena)
+static void build_zone(const struct hm_dns_zone_settings *record, struct hm_arena *arena)
 {
-    struct hm_dns_zone_config zones[2] = {hm_dns_record_config(record),
-                                          hm_dns_record_config(record)};
+    struct hm_dns_zone_config zones[2] = {hm_dns_zone_settings_for_builder(record),
+                                          hm_dns_zone_settings_for_builder(record)};
     struct hm_dns_view view = {NULL, see_nothing, see_nothing, see_no_vhost};
     struct hm_dns_twice twice;
     zones[1].name = "b.internal";
@@ -91,15 +91,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     read_own((struct hm_bytes){data, size});
     struct hm_arena arena = {0};
-    struct hm_dns_record record;
+    struct hm_dns_zone_settings record;
     struct hm_buf again = {0};
     struct hm_buf text = {0};
     hm_dns_thread_enter();
-    if (hm_dns_record_read("a.internal", (struct hm_bytes){data, size}, &arena, &record) == HM_OK) {
-        struct hm_dns_record other = {.name = "a.internal"};
+    if (hm_dns_zone_settings_decode("a.internal", (struct hm_bytes){data, size}, &arena, &record) ==
+        HM_OK) {
+        struct hm_dns_zone_settings other = {.name = "a.internal"};
         hm_zone_settings_write(&record.settings, &again);
         HM_ASSERT(again.size == size && memcmp(again.data, data, size) == 0);
-        hm_dns_record_differences(&record, &other, &text);
+        hm_dns_zone_settings_print_diff(&record, &other, &text);
         build_zone(&record, &arena);
     }
     hm_dns_thread_leave();

@@ -26,8 +26,8 @@ bool hm_dns_accepts_records(const struct hm_module_ctx *ctx, const char *zone)
     const struct hm_module_record *at;
     while (!found && may_be && (at = hm_dns_walk_next(&walk, NULL))) {
         HM_LOCAL(hm_arena, arena);
-        struct hm_dns_record read;
-        found = hm_dns_record_read("", at->value, &arena, &read) == HM_OK &&
+        struct hm_dns_zone_settings read;
+        found = hm_dns_zone_settings_decode("", at->value, &arena, &read) == HM_OK &&
                 hm_dns_zone_has_reverse(&read.settings, &apex);
     }
     return found;

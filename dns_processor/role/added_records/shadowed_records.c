@@ -144,7 +144,7 @@ static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
 }
 
 /* Warns if a virtual host is in a secondary zone that does not contain its name. */
-static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_named *zone,
+static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone,
                          struct hm_bytes vhost, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);

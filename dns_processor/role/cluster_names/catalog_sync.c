@@ -318,10 +318,10 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
             hm_dns_catalog_sync_zones(dns, changed);
         }
     } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
-        const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, zone);
-        if (named) {
+        const struct hm_dns_configured_zone *configured = hm_dns_zones_find(&dns->zones, zone);
+        if (configured) {
             hm_dns_failover_index_name(&dns->catalog_sync->failover_names, hm_module_records(ctx),
-                                       named->name, hm_dns_key_tail(note->key));
+                                       configured->name, hm_dns_key_tail(note->key));
         }
     } else if (note->kind == HM_CHANGE_RECORD) {
         look_at_record(dns, &note->scope, note->key);
@@ -399,7 +399,7 @@ static void go_on(struct hm_dns *dns, hm_ms now)
     compose_some(dns);
 }
 
-static void report_zone_status(struct hm_module_ctx *ctx, const struct hm_dns_named *zone)
+static void report_zone_status(struct hm_module_ctx *ctx, const struct hm_dns_configured_zone *zone)
 {
     char key[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.zone."];
     HM_LOCAL(hm_buf, text);

@@ -27,7 +27,8 @@ bool hm_dns_consul_look(struct hm_dns_zones *zones, const struct hm_records *rec
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_CONSUL, NULL);
     bool some = hm_dns_walk_next(&walk, NULL) != NULL;
     bool changed = false;
-    struct hm_dns_named *first = name.size ? hm_dns_zones_find(zones, name) : zones->items;
+    struct hm_dns_configured_zone *first =
+        name.size ? hm_dns_zones_find(zones, name) : zones->items;
     size_t count = name.size ? first != NULL : zones->count;
     HM_EACH(first, count, zone) {
         bool consul = some && all_servers_enable(records, zone->name);
@@ -46,7 +47,7 @@ bool hm_dns_consul_write(const struct hm_records *records, const struct hm_dns_s
     struct hm_bytes said;
     *out = hm_dns_write_new(arena, CHANGES_MAX);
     for (size_t i = 0; i < zones->count && out->changes_count + 2 <= CHANGES_MAX; i++) {
-        const struct hm_dns_named *zone = &zones->items[i];
+        const struct hm_dns_configured_zone *zone = &zones->items[i];
         struct hm_bytes key = hm_dns_zone_key(arena, zone->name, hm_name_bytes(&node));
         const struct hm_module_record *named = hm_dns_record_find(records, HM_DNS_SCOPE_NAMED, key);
         bool says = hm_dns_record_find(records, HM_DNS_SCOPE_CONSUL, key) != NULL;

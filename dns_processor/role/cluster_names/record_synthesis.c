@@ -140,7 +140,7 @@ static void add_vhosts(struct hm_dns_synthesis *composer)
 static void set_servers_of(struct hm_dns_synthesis *composer, struct hm_bytes name)
 {
     struct hm_dns_zones zones = zones_of(composer);
-    const struct hm_dns_named *zone = hm_dns_zones_find(&zones, name);
+    const struct hm_dns_configured_zone *zone = hm_dns_zones_find(&zones, name);
     size_t i = zone ? (size_t)(zone - zones.items) : 0;
     if (zone && hm_dns_zone_is_served(zone) &&
         is_composed(composer->build, &composer->build->forward[i])) {
@@ -261,7 +261,7 @@ static bool follow_consumers(struct hm_dns_synthesis *composer, const struct hm_
 static bool follow_servers(struct hm_dns_synthesis *composer, const struct hm_dns_zones *zones,
                            struct hm_bytes name)
 {
-    const struct hm_dns_named *zone = hm_dns_zones_find(zones, name);
+    const struct hm_dns_configured_zone *zone = hm_dns_zones_find(zones, name);
     if (hm_dns_delegations_concern(&composer->delegations, zones, name) ||
         (zone && composer->build->forward[zone - zones->items].config.consul != zone->consul)) {
         return follow_consumers(composer, zones);
@@ -289,7 +289,8 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_
             &(struct hm_dns_queued){HM_DNS_SUBJECT_NAME, !composer->alone, note->key});
         differs = hm_dns_delegations_differ_by_vhost(&zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_RECORDS)) {
-        const struct hm_dns_named *zone = hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
+        const struct hm_dns_configured_zone *zone =
+            hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
         if (zone) {
             queue_static_name(composer, zone->name, hm_dns_key_tail(note->key));
         }
@@ -303,7 +304,8 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_
                hm_name_is(&note->scope, HM_NGINX_SCOPE_PUBLIC)) {
         return follow_consumers(composer, &zones);
     } else if (hm_dns_role_record_changed(hm_module_records(ctx), note)) {
-        const struct hm_dns_named *zone = hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
+        const struct hm_dns_configured_zone *zone =
+            hm_dns_zones_find(&zones, hm_dns_key_zone(note->key));
         if (zone) {
             queue_static_name(composer, zone->name, hm_dns_key_tail(note->key));
         }

@@ -137,7 +137,7 @@ static bool read_signer(const struct hm_dns *dns, const char *zone,
     };
     if (state->key_count > 1 &&
         !read_key(dns, zone, hm_dnssec_state_key(state, 1), &out->keys[1])) {
-        hm_dnssec_key_show(state->algorithm, state->keys[1], &out->keys[1]);
+        hm_dnssec_key_from_public(state->algorithm, state->keys[1], &out->keys[1]);
         out->lacks_second = true;
         out->active = 0;
     }
@@ -186,7 +186,7 @@ void hm_dns_signing_delegate(const struct hm_dns *dns, struct hm_dns_zone_config
         struct hm_dnssec_state state;
         struct hm_dnssec_key key;
         if (!configs[i].copied && is_wanted(dns, zone) && find_state(dns, zone, &state) == HM_OK) {
-            hm_dnssec_key_show(state.algorithm, state.keys[hm_dnssec_active(&state)], &key);
+            hm_dnssec_key_from_public(state.algorithm, state.keys[hm_dnssec_active(&state)], &key);
             configs[i].key = hm_arena_copy(arena, hm_dnssec_key_rdata(&key));
         }
     }
@@ -196,9 +196,10 @@ bool hm_dns_signing_find(const struct hm_dns *dns, const char *zone,
                          const struct hm_dnssec_signer **out)
 {
     struct hm_dnssec_state state;
-    const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone));
+    const struct hm_dns_configured_zone *configured =
+        hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone));
     const struct hm_dnssec_signer *signer =
-        named ? &dns->signing_keys->signers[named - dns->zones.items] : NULL;
+        configured ? &dns->signing_keys->signers[configured - dns->zones.items] : NULL;
     *out = signer && signer->key_count ? signer : NULL;
     return *out || !is_wanted(dns, zone) || find_state(dns, zone, &state) == HM_NOT_FOUND;
 }
@@ -631,10 +632,11 @@ static const char *find_requested(const struct hm_dns *dns, const char *zone, co
                                   struct hm_dnssec_state *state)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_record settings;
+    struct hm_dns_zone_settings settings;
     const struct hm_module_record *record =
         hm_dns_record_find(hm_module_records(dns->ctx), HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone));
-    bool known = record && hm_dns_record_read(zone, record->value, &arena, &settings) == HM_OK;
+    bool known =
+        record && hm_dns_zone_settings_decode(zone, record->value, &arena, &settings) == HM_OK;
     struct hm_dns_name apex;
     const char *why = NULL;
     if (!known) {
@@ -705,7 +707,7 @@ static void report_ds(struct hm_dns *dns, const char *kind, const char *zone,
     struct hm_dnssec_key key;
     struct hm_dns_name name;
     if (hm_dns_name_parse(zone, &name) == HM_OK) {
-        hm_dnssec_key_show(state->algorithm, state->keys[i], &key);
+        hm_dnssec_key_from_public(state->algorithm, state->keys[i], &key);
         hm_dnssec_key_ds(&key, &name, ds);
         snprintf(fact, sizeof fact, "dns.%s.%s", kind, zone);
         hm_module_status_field(dns->ctx, fact, "%s%s", hm_dnssec_ds_print(ds, text), until);

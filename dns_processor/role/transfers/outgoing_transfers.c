@@ -479,7 +479,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
     }
 }
 
-static bool is_transferred(const struct hm_dns *dns, const struct hm_dns_named *zone)
+static bool is_transferred(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
     const struct zone *found = find_zone(dns, zone->name);
     return found && found->is_open;
@@ -524,7 +524,7 @@ const struct hm_dns_secondaries *hm_dns_transfers_secondaries(const struct hm_dn
 static bool is_ahead(struct hm_dns *dns, const struct taken *taken, uint32_t *own)
 {
     struct hm_bytes name = hm_bytes_of_text(hm_dns_transfers_zone(dns, &taken->zone));
-    const struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, name);
+    const struct hm_dns_configured_zone *zone = hm_dns_zones_find(&dns->zones, name);
     if (zone && zone->sources == HM_DNS_SOURCES_SECONDARY) {
         return false;
     }

@@ -146,10 +146,11 @@ struct hm_dns_image *hm_dns_secondary_last(const struct hm_dns *dns, const struc
 
 static void serve_zone(struct hm_dns *dns, const struct zone *zone)
 {
-    const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone->name));
+    const struct hm_dns_configured_zone *configured =
+        hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone->name));
     struct hm_dns_name apex = apex_of(zone);
-    if (named) {
-        hm_dns_build_image(dns->composer.build, (size_t)(named - dns->zones.items),
+    if (configured) {
+        hm_dns_build_image(dns->composer.build, (size_t)(configured - dns->zones.items),
                            served_image(zone));
     }
     hm_dns_committed_receive(dns, zone->name, &apex, served_image(zone));
@@ -267,7 +268,8 @@ static void end_zone(struct hm_dns_secondary_zones *secondary, struct zone *zone
  * stored zone decides. */
 static bool is_secondary(const struct hm_dns *dns, const char *name)
 {
-    const struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(name));
+    const struct hm_dns_configured_zone *zone =
+        hm_dns_zones_find(&dns->zones, hm_bytes_of_text(name));
     return zone && (!hm_dns_zone_is_served(zone) || zone->sources == HM_DNS_SOURCES_SECONDARY);
 }
 

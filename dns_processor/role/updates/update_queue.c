@@ -228,16 +228,16 @@ static struct zone *find_zone(struct hm_dns *dns, struct zone **zones,
             return zone;
         }
     }
-    const struct hm_dns_named *named = hm_dns_zones_owner(&dns->zones, apex);
+    const struct hm_dns_configured_zone *configured = hm_dns_zones_owner(&dns->zones, apex);
     const char *text = HM_DNS_NAME_TEXT(apex);
-    if (!named || !hm_dns_zone_is_served(named)) {
+    if (!configured || !hm_dns_zone_is_served(configured)) {
         return NULL;
     }
     struct zone *zone = hm_arena_alloc(arena, 1, sizeof *zone);
     *zone = (struct zone){
         .next = *zones,
         .settings = {.name = hm_dns_text(arena, hm_bytes_of_text(text)), .apex = *apex}};
-    if (hm_dns_zone_option(hm_module_records(dns->ctx), named->name, HM_DNS_OPTION_UPDATE,
+    if (hm_dns_zone_option(hm_module_records(dns->ctx), configured->name, HM_DNS_OPTION_UPDATE,
                            &value) &&
         hm_dns_grants_read(value, arena, &zone->settings.grants)) {
         zone->is_busy = hm_dns_committed_now(dns, apex, &zone->settings.image) == HM_BUSY;
@@ -514,7 +514,7 @@ static hm_ms updates_deadline(const struct hm_dns *dns)
 }
 
 /* Zones with grants need an image, because updates are checked with the current records. */
-static bool needs_image(const struct hm_dns *dns, const struct hm_dns_named *zone)
+static bool needs_image(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
     struct hm_bytes value;
     return hm_dns_zone_option(hm_module_records(dns->ctx), zone->name, HM_DNS_OPTION_UPDATE,

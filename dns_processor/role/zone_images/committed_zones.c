@@ -329,12 +329,12 @@ bool hm_dns_committed_shows(struct hm_dns *dns)
 
 /* --- Which zones are needed ------------------------------------------------------------------- */
 
-static bool is_composed(const struct hm_dns_named *zone)
+static bool is_composed(const struct hm_dns_configured_zone *zone)
 {
     return hm_dns_zone_is_served(zone) && zone->sources != HM_DNS_SOURCES_SECONDARY;
 }
 
-bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_named *zone)
+bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
     bool needed = false;
     if (is_composed(zone)) {
@@ -495,7 +495,8 @@ static void notify_zones(void *context, const struct hm_change_note *note)
 
 static bool is_served(const struct hm_dns *dns, const char *name)
 {
-    const struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(name));
+    const struct hm_dns_configured_zone *zone =
+        hm_dns_zones_find(&dns->zones, hm_bytes_of_text(name));
     return zone && hm_dns_zone_is_served(zone);
 }
 
@@ -563,7 +564,7 @@ enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name
         *out = hm_dns_image_hold(published->plain);
         return HM_OK;
     }
-    struct hm_dns_named *owner = hm_dns_zones_owner(&dns->zones, apex);
+    struct hm_dns_configured_zone *owner = hm_dns_zones_owner(&dns->zones, apex);
     if (!owner || !is_composed(owner)) {
         return HM_NOT_FOUND;
     }

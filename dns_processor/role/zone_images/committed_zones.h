@@ -9,7 +9,7 @@
 #include "dns_processor/records/zone_image.h"
 
 struct hm_dns;
-struct hm_dns_named;
+struct hm_dns_configured_zone;
 struct hm_dns_committed_zones;
 
 /* ---- in the node's thread ---- */
@@ -26,7 +26,8 @@ HM_MUST_USE enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct
 bool hm_dns_committed_shows(struct hm_dns *dns);
 
 /* Returns true if a part of the role needs images of this zone. */
-bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_named *zone);
+bool hm_dns_committed_is_needed(const struct hm_dns *dns,
+                                const struct hm_dns_configured_zone *zone);
 /* Publishes the current image of a secondary zone, so that other servers can transfer it from
  * this node. A NULL `image` withdraws the zone. */
 void hm_dns_committed_receive(struct hm_dns *dns, const char *zone, const struct hm_dns_name *apex,

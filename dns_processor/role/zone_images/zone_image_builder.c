@@ -178,10 +178,10 @@ static void free_map(struct hm_dns_committed_zone *zone)
 void hm_dns_committed_zone_rebuild(struct hm_dns_committed_zone *zone)
 {
     struct hm_dns_synthesis *composer = &zone->composer;
-    const struct hm_dns_named *named =
+    const struct hm_dns_configured_zone *configured =
         hm_dns_zones_find(&composer->dns->zones, hm_bytes_of_text(zone->name));
-    HM_ASSERT(named);
-    struct hm_dns_zone_config config = hm_dns_zone_config_of(named);
+    HM_ASSERT(configured);
+    struct hm_dns_zone_config config = hm_dns_zone_config_of(configured);
     free_map(zone);
     /* Zones of other servers are delegated, whether or not this node serves them, too. */
     (void)hm_dns_synthesis_delegates(composer);

@@ -13,7 +13,7 @@ static bool reply_when_committed(struct hm_dns *dns, const struct hm_role_reques
 {
     struct hm_dns_zone_operation ask;
     (void)hm_dns_zone_operation_read(request->body, NULL, &ask);
-    const struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, ask.zone);
+    const struct hm_dns_configured_zone *zone = hm_dns_zones_find(&dns->zones, ask.zone);
     if (!zone) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "the zone was removed from the configuration by a reload");
@@ -32,7 +32,7 @@ static bool reply_when_committed(struct hm_dns *dns, const struct hm_role_reques
 
 /* Returns true if committing this node's settings would disable DNSSEC. Another node's
  * configuration may have enabled it, and validating resolvers would reject all unsigned answers. */
-static bool ends_signing(const struct hm_dns *dns, const struct hm_dns_named *zone)
+static bool ends_signing(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
     struct hm_bytes value;
     return hm_dns_zone_option(hm_module_records(dns->ctx), zone->name, HM_DNS_OPTION_DNSSEC,
@@ -51,7 +51,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
-    struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, ask.zone);
+    struct hm_dns_configured_zone *zone = hm_dns_zones_find(&dns->zones, ask.zone);
     if (!hm_id_is_none(&request->from)) {
         hm_dns_reply(dns, request->token, HM_BAD_ARGUMENT,
                      "this node does not have the dns role. Run the command on the DNS node whose "

@@ -16,7 +16,7 @@
 
 /* ---- the configuration ---- */
 
-static void clear_file(struct hm_dns_named *zone)
+static void clear_file(struct hm_dns_configured_zone *zone)
 {
     hm_arena_fini(&zone->file_arena);
     hm_buf_fini(&zone->file_bytes);
@@ -28,7 +28,7 @@ static void clear_edits(struct hm_dns_file_edits *edits)
     *edits = (struct hm_dns_file_edits){0};
 }
 
-static void clear_zone(struct hm_dns_named *zone)
+static void clear_zone(struct hm_dns_configured_zone *zone)
 {
     clear_file(zone);
     clear_edits(&zone->edits);
@@ -38,12 +38,13 @@ static void clear_zone(struct hm_dns_named *zone)
     hm_free(zone->name);
 }
 
-static bool has_name(const struct hm_dns_named *zone, struct hm_bytes name)
+static bool has_name(const struct hm_dns_configured_zone *zone, struct hm_bytes name)
 {
     return zone->name && hm_bytes_equal(name, hm_bytes_of_text(zone->name));
 }
 
-struct hm_dns_named *hm_dns_zones_find(const struct hm_dns_zones *zones, struct hm_bytes name)
+struct hm_dns_configured_zone *hm_dns_zones_find(const struct hm_dns_zones *zones,
+                                                 struct hm_bytes name)
 {
     if (!zones->by_name.used) {
         return zones->count && has_name(zones->items, name) ? zones->items : NULL;
@@ -55,19 +56,20 @@ struct hm_dns_named *hm_dns_zones_find(const struct hm_dns_zones *zones, struct 
 
 size_t hm_dns_zones_index(const struct hm_dns_zones *zones, const char *name)
 {
-    const struct hm_dns_named *zone = hm_dns_zones_find(zones, hm_bytes_of_text(name));
+    const struct hm_dns_configured_zone *zone = hm_dns_zones_find(zones, hm_bytes_of_text(name));
     return zone ? (size_t)(zone - zones->items) : 0;
 }
 
 /* Stores a zone's settings from the configuration: encodes them and parses the bytes, so that
  * nothing refers to the configuration any more. Adds the zone to the keys of its records. */
-static void store_file_settings(struct hm_dns_named *zone, const struct hm_dns_record *file)
+static void store_file_settings(struct hm_dns_configured_zone *zone,
+                                const struct hm_dns_zone_settings *file)
 {
     clear_file(zone);
     zone->file_arena.chunk_bytes = ARENA_BYTES;
     hm_zone_settings_write(&file->settings, &zone->file_bytes);
-    enum hm_status status = hm_dns_record_read(zone->name, hm_buf_view(&zone->file_bytes),
-                                               &zone->file_arena, &zone->file);
+    enum hm_status status = hm_dns_zone_settings_decode(zone->name, hm_buf_view(&zone->file_bytes),
+                                                        &zone->file_arena, &zone->file);
     HM_ASSERT(status == HM_OK);
     struct hm_dns_file_item *parts =
         hm_arena_alloc(&zone->file_arena, file->part_count, sizeof *parts);
@@ -82,16 +84,16 @@ static void store_file_settings(struct hm_dns_named *zone, const struct hm_dns_r
     zone->file.part_count = file->part_count;
 }
 
-static const struct hm_dns_file_item *find_item(const struct hm_dns_record *file, const char *scope,
-                                                struct hm_bytes key)
+static const struct hm_dns_file_item *find_item(const struct hm_dns_zone_settings *file,
+                                                const char *scope, struct hm_bytes key)
 {
     return HM_FIND(file->parts, file->part_count, part,
                    strcmp(part->scope, scope) == 0 && hm_bytes_equal(part->key, key));
 }
 
 /* Notes the parts of `file` that `other` does not have, or has with another value. */
-static void note_items(struct hm_dns_file_edits *edits, const struct hm_dns_record *file,
-                       const struct hm_dns_record *other)
+static void note_items(struct hm_dns_file_edits *edits, const struct hm_dns_zone_settings *file,
+                       const struct hm_dns_zone_settings *other)
 {
     HM_EACH(file->parts, file->part_count, part) {
         const struct hm_dns_file_item *same = find_item(other, part->scope, part->key);
@@ -104,10 +106,10 @@ static void note_items(struct hm_dns_file_edits *edits, const struct hm_dns_reco
 
 /* Replaces the settings from the configuration, and notes what a reload has changed in them.
  * Returns true if something has changed. */
-static bool edit_file(struct hm_dns_named *zone, const struct hm_dns_record *file)
+static bool edit_file(struct hm_dns_configured_zone *zone, const struct hm_dns_zone_settings *file)
 {
     struct hm_dns_file_edits *edits = &zone->edits;
-    struct hm_dns_named before = {
+    struct hm_dns_configured_zone before = {
         .file_arena = zone->file_arena, .file = zone->file, .file_bytes = zone->file_bytes};
     size_t count = edits->count;
     zone->file_arena = (struct hm_arena){0};
@@ -122,7 +124,7 @@ static bool edit_file(struct hm_dns_named *zone, const struct hm_dns_record *fil
 }
 
 /* Resets the write state of a zone. `edited` is set if a reload changed its settings. */
-static void restart_writes(struct hm_dns_named *zone, bool reload, bool edited)
+static void restart_writes(struct hm_dns_configured_zone *zone, bool reload, bool edited)
 {
     zone->edits.whole = zone->edits.whole || zone->agreement == HM_DNS_ZONE_UNSOUND;
     zone->commits = zone->commits || (reload && (edited || zone->edits.whole));
@@ -150,12 +152,12 @@ void hm_dns_zones_set(struct hm_dns_zones *zones, const struct hm_dns_settings *
         .count = settings->zone_count,
     };
     for (size_t i = 0; i < fresh.count; i++) {
-        struct hm_dns_named *zone = &fresh.items[i];
+        struct hm_dns_configured_zone *zone = &fresh.items[i];
         const char *name = settings->zones[i].name;
-        struct hm_dns_named *before = hm_dns_zones_find(zones, hm_bytes_of_text(name));
+        struct hm_dns_configured_zone *before = hm_dns_zones_find(zones, hm_bytes_of_text(name));
         if (before) {
             *zone = *before;
-            *before = (struct hm_dns_named){0};
+            *before = (struct hm_dns_configured_zone){0};
         } else {
             zone->name = hm_copy_text(name);
         }
@@ -182,20 +184,21 @@ void hm_dns_zones_fini(struct hm_dns_zones *zones)
 
 /* ---- the committed settings ---- */
 
-static void forget_committed(struct hm_dns_named *zone)
+static void forget_committed(struct hm_dns_configured_zone *zone)
 {
     hm_arena_fini(&zone->arena);
-    zone->committed = (struct hm_dns_record){0};
+    zone->committed = (struct hm_dns_zone_settings){0};
 }
 
 /* Parses the committed settings. If they are invalid the previous ones are kept, and the zone is
  * still served. */
-static void read_committed(struct hm_dns_named *zone, struct hm_bytes value)
+static void read_committed(struct hm_dns_configured_zone *zone, struct hm_bytes value)
 {
     struct hm_arena arena = {.chunk_bytes = ARENA_BYTES};
-    struct hm_dns_record read;
+    struct hm_dns_zone_settings read;
     hm_buf_set(&zone->committed_bytes, value);
-    if (hm_dns_record_read(zone->name, hm_arena_copy(&arena, value), &arena, &read) != HM_OK) {
+    if (hm_dns_zone_settings_decode(zone->name, hm_arena_copy(&arena, value), &arena, &read) !=
+        HM_OK) {
         zone->agreement = HM_DNS_ZONE_UNSOUND;
         hm_arena_fini(&arena);
         return;
@@ -239,7 +242,8 @@ static struct hm_bytes setting_of(const char *scope, struct hm_bytes key)
                                                     : hm_dns_key_tail(key);
 }
 
-static void note_difference(struct hm_dns_named *zone, const char *scope, struct hm_bytes key)
+static void note_difference(struct hm_dns_configured_zone *zone, const char *scope,
+                            struct hm_bytes key)
 {
     struct hm_bytes name = setting_of(scope, key);
     if (!zone->differing.size ||
@@ -249,7 +253,8 @@ static void note_difference(struct hm_dns_named *zone, const char *scope, struct
 }
 
 /* Returns true if the configured value of this record or option must be committed. */
-static bool is_edited(const struct hm_dns_named *zone, const char *scope, struct hm_bytes key)
+static bool is_edited(const struct hm_dns_configured_zone *zone, const char *scope,
+                      struct hm_bytes key)
 {
     return zone->edits.whole ||
            HM_FIND(zone->edits.items, zone->edits.count, edit,
@@ -259,8 +264,9 @@ static bool is_edited(const struct hm_dns_named *zone, const char *scope, struct
 /* Handles a record or option that differs between the configuration (`part`, NULL if absent) and
  * the cluster. If `write` is NULL, records the difference. Otherwise adds the configured value
  * to `write` if it was edited. */
-static void handle_difference(struct hm_dns_named *zone, const char *scope, struct hm_bytes key,
-                              const struct hm_dns_file_item *part, struct hm_module_write *write)
+static void handle_difference(struct hm_dns_configured_zone *zone, const char *scope,
+                              struct hm_bytes key, const struct hm_dns_file_item *part,
+                              struct hm_module_write *write)
 {
     if (!write) {
         note_difference(zone, scope, key);
@@ -270,8 +276,9 @@ static void handle_difference(struct hm_dns_named *zone, const char *scope, stru
 }
 
 /* Finds the committed records or options of `scope` that the configuration lacks. */
-static void compare_removed_items(struct hm_dns_named *zone, const struct hm_records *records,
-                                  const char *scope, struct hm_module_write *write)
+static void compare_removed_items(struct hm_dns_configured_zone *zone,
+                                  const struct hm_records *records, const char *scope,
+                                  struct hm_module_write *write)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, scope, zone->name);
     const struct hm_module_record *at;
@@ -283,7 +290,8 @@ static void compare_removed_items(struct hm_dns_named *zone, const struct hm_rec
 }
 
 /* Finds the configured records and options whose committed value is missing or differs. */
-static void compare_configured_items(struct hm_dns_named *zone, const struct hm_records *records,
+static void compare_configured_items(struct hm_dns_configured_zone *zone,
+                                     const struct hm_records *records,
                                      struct hm_module_write *write)
 {
     HM_EACH(zone->file.parts, zone->file.part_count, part) {
@@ -295,7 +303,7 @@ static void compare_configured_items(struct hm_dns_named *zone, const struct hm_
 }
 
 /* Records the differences between the configured and the committed records and options. */
-static void compare_items(struct hm_dns_named *zone, const struct hm_records *records)
+static void compare_items(struct hm_dns_configured_zone *zone, const struct hm_records *records)
 {
     for (size_t i = 0; i < HM_COUNT(item_scopes); i++) {
         compare_removed_items(zone, records, item_scopes[i], NULL);
@@ -306,7 +314,7 @@ static void compare_items(struct hm_dns_named *zone, const struct hm_records *re
 /* Reads the committed options that affect answers; a missing option has its default. A value
  * that this release cannot parse is ignored, except that an unrestricted zone then publishes no
  * services, because some may have to be hidden. Returns true if any option changed. */
-static bool look_at_options(struct hm_dns_named *zone, const struct hm_records *records)
+static bool look_at_options(struct hm_dns_configured_zone *zone, const struct hm_records *records)
 {
     static const char *const names[] = {HM_DNS_OPTION_SOURCES,     HM_DNS_OPTION_SHOW,
                                         HM_DNS_OPTION_SOA,         HM_DNS_OPTION_HOST_NAMES,
@@ -355,7 +363,7 @@ uint32_t hm_dns_serial_base(const struct hm_records *records, const char *zone)
     return hm_get_u32(&in); /* returns 0 if this release does not know the format */
 }
 
-static bool look_at(struct hm_dns_named *zone, const struct hm_records *records)
+static bool look_at(struct hm_dns_configured_zone *zone, const struct hm_records *records)
 {
     const struct hm_module_record *record =
         hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name));
@@ -390,7 +398,7 @@ static bool look_at(struct hm_dns_named *zone, const struct hm_records *records)
 bool hm_dns_zones_look(struct hm_dns_zones *zones, const struct hm_records *records,
                        struct hm_bytes name)
 {
-    struct hm_dns_named *one = name.size ? hm_dns_zones_find(zones, name) : NULL;
+    struct hm_dns_configured_zone *one = name.size ? hm_dns_zones_find(zones, name) : NULL;
     bool changed = one && look_at(one, records);
     for (size_t i = 0; i < zones->count && !name.size; i++) {
         changed |= look_at(&zones->items[i], records);
@@ -412,7 +420,7 @@ bool hm_dns_zones_wait(const struct hm_dns_zones *zones)
                    !hm_dns_zone_is_served(zone) && !zone->refused) != NULL;
 }
 
-bool hm_dns_zone_is_served(const struct hm_dns_named *zone)
+bool hm_dns_zone_is_served(const struct hm_dns_configured_zone *zone)
 {
     return zone->committed.name != NULL;
 }
@@ -450,15 +458,15 @@ bool hm_dns_zone_has_reverse(const struct hm_zone_settings *settings,
     return found;
 }
 
-struct hm_dns_named *hm_dns_zones_owner(const struct hm_dns_zones *zones,
-                                        const struct hm_dns_name *apex)
+struct hm_dns_configured_zone *hm_dns_zones_owner(const struct hm_dns_zones *zones,
+                                                  const struct hm_dns_name *apex)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     struct hm_bytes name = hm_bytes_of_text(hm_dns_name_format(apex, text));
-    struct hm_dns_named *owner = hm_dns_zones_find(zones, name);
+    struct hm_dns_configured_zone *owner = hm_dns_zones_find(zones, name);
     bool may_be = name.size > 5 && strcmp(text + name.size - 5, ".arpa") == 0;
     for (size_t i = 0; !owner && may_be && i < zones->count; i++) {
-        struct hm_dns_named *zone = &zones->items[i];
+        struct hm_dns_configured_zone *zone = &zones->items[i];
         owner = hm_dns_zone_is_served(zone) && !zone->crowded &&
                         hm_dns_zone_has_reverse(&zone->committed.settings, apex)
                     ? zone
@@ -467,10 +475,11 @@ struct hm_dns_named *hm_dns_zones_owner(const struct hm_dns_zones *zones,
     return owner;
 }
 
-struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_named *zone)
+struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_configured_zone *zone)
 {
     bool known = hm_dns_zone_is_served(zone);
-    struct hm_dns_zone_config config = hm_dns_record_config(known ? &zone->committed : &zone->file);
+    struct hm_dns_zone_config config =
+        hm_dns_zone_settings_for_builder(known ? &zone->committed : &zone->file);
     config.settings.reverse_count = zone->crowded ? 0 : config.settings.reverse_count;
     config.pending = !known;
     config.sources = zone->sources;
@@ -491,7 +500,7 @@ struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, stru
     }
     resolve_name_conflicts(zones, configs);
     for (size_t i = 0; i < zones->count; i++) { /* new zones wait for their zone file */
-        const struct hm_dns_named *zone = &zones->items[i];
+        const struct hm_dns_configured_zone *zone = &zones->items[i];
         bool waits = zone->awaits_first_commit && zone->content.order == HM_DNS_FILE_NONE;
         configs[i].pending = configs[i].pending || waits;
     }
@@ -500,7 +509,8 @@ struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, stru
 
 /* ---- writes ---- */
 
-bool hm_dns_zone_loses_copy(const struct hm_dns_named *zone, const struct hm_records *records)
+bool hm_dns_zone_loses_copy(const struct hm_dns_configured_zone *zone,
+                            const struct hm_records *records)
 {
     struct hm_dns_walk own = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, zone->name);
     return zone->sources == HM_DNS_SOURCES_SECONDARY && zone->content.order == HM_DNS_FILE_NONE &&
@@ -517,8 +527,9 @@ static bool allows_zone(const struct hm_zone_settings *settings, struct hm_bytes
 
 /* Adds the changes to a zone's records in scope dns.vhosts_allow. Their keys are "ZONE SUFFIX", so
  * each zone has separate records, which change together with its settings. */
-static void change_allowed(const struct hm_dns_named *zone, const struct hm_records *records,
-                           struct hm_arena *arena, struct hm_module_write *write)
+static void change_allowed(const struct hm_dns_configured_zone *zone,
+                           const struct hm_records *records, struct hm_arena *arena,
+                           struct hm_module_write *write)
 {
     const struct hm_zone_settings *settings = &zone->file.settings;
     for (uint32_t i = 0; i < settings->vhosts_allow_count; i++) {
@@ -560,7 +571,7 @@ bool hm_dns_zones_repair_allowed(const struct hm_dns_zones *zones, const struct 
 
 /* Returns true if the zone must be written now. Otherwise lowers `zones->write_at` to the time
  * of the next attempt, if there is one. */
-static bool is_due(struct hm_dns_zones *zones, struct hm_dns_named *zone,
+static bool is_due(struct hm_dns_zones *zones, struct hm_dns_configured_zone *zone,
                    const struct hm_records *records, hm_ms now)
 {
     if (zone->agreement != HM_DNS_ZONE_UNKNOWN && !zone->commits) {
@@ -576,7 +587,7 @@ static bool is_due(struct hm_dns_zones *zones, struct hm_dns_named *zone,
     return true;
 }
 
-static void write_zone(struct hm_dns_named *zone, const struct hm_records *records,
+static void write_zone(struct hm_dns_configured_zone *zone, const struct hm_records *records,
                        const struct hm_dns_self *self, struct hm_arena *arena,
                        struct hm_module_write *out)
 {
@@ -634,14 +645,15 @@ bool hm_dns_zones_write(struct hm_dns_zones *zones, hm_ms now, const struct hm_r
 
 /* ---- status ---- */
 
-bool hm_dns_zone_is_quiet(const struct hm_dns_zones *zones, const struct hm_dns_named *zone)
+bool hm_dns_zone_is_quiet(const struct hm_dns_zones *zones,
+                          const struct hm_dns_configured_zone *zone)
 {
     return zones->count > HM_DNS_CLUSTER_ZONES_MAX && zone->agreement == HM_DNS_ZONE_AGREED &&
            (zone->sources == HM_DNS_SOURCES_RECORDS || zone->sources == HM_DNS_SOURCES_SECONDARY);
 }
 
-void hm_dns_zones_describe(const struct hm_dns_named *zone, const struct hm_records *records,
-                           struct hm_buf *out)
+void hm_dns_zones_describe(const struct hm_dns_configured_zone *zone,
+                           const struct hm_records *records, struct hm_buf *out)
 {
     unsigned long long index = zone->index;
     switch (zone->agreement) {
@@ -655,7 +667,7 @@ void hm_dns_zones_describe(const struct hm_dns_named *zone, const struct hm_reco
         hm_buf_printf(
             out, "served as committed at log index %llu, which differs from the configuration (",
             index);
-        hm_dns_record_differences(&zone->file, &zone->committed, out);
+        hm_dns_zone_settings_print_diff(&zone->file, &zone->committed, out);
         if (zone->differing.size) {
             hm_buf_append_text(out, out->data[out->size - 1] == '(' ? "" : "; ");
             hm_buf_append(out, zone->differing.data, zone->differing.size);

@@ -27,10 +27,10 @@ struct hm_dns_file_edits {
     size_t count;
 };
 
-struct hm_dns_named {
+struct hm_dns_configured_zone {
     char *name;
     struct hm_arena file_arena;
-    struct hm_dns_record file;
+    struct hm_dns_zone_settings file;
     struct hm_buf file_bytes;    /* settings of the file in committed form, without `file.parts` */
     enum hm_dns_sources sources; /* the last valid committed sources */
     struct hm_dns_file_option content; /* committed content of the zone file */
@@ -47,7 +47,7 @@ struct hm_dns_named {
     struct hm_buf committed_bytes;
     struct hm_arena arena; /* holds the data of `committed` */
     /* The last valid committed settings. `committed.name` is NULL if there are none. */
-    struct hm_dns_record committed;
+    struct hm_dns_zone_settings committed;
     /* Names of the options and records that differ from the file: "sources; records". */
     struct hm_buf differing;
     bool crowded; /* another zone of the cluster has the name of one of its reverse zones */
@@ -65,7 +65,7 @@ struct hm_dns_named {
 
 /* A zeroed struct is valid and empty. */
 struct hm_dns_zones {
-    struct hm_dns_named *items; /* in the order of the configuration */
+    struct hm_dns_configured_zone *items; /* in the order of the configuration */
     size_t count;
     struct hm_index by_name; /* index into `items`; may be empty if there is only one zone */
     hm_ms write_at;          /* next time to check whether something has to be written */
@@ -85,11 +85,12 @@ bool hm_dns_zones_look(struct hm_dns_zones *zones, const struct hm_records *reco
  * depend on their services. */
 bool hm_dns_zones_show_some(const struct hm_dns_zones *zones);
 /* Finds a zone by its name in lower case. Returns NULL if it is not in the configuration. */
-struct hm_dns_named *hm_dns_zones_find(const struct hm_dns_zones *zones, struct hm_bytes name);
+struct hm_dns_configured_zone *hm_dns_zones_find(const struct hm_dns_zones *zones,
+                                                 struct hm_bytes name);
 /* Finds the zone with this apex, or with a reverse zone that has it. Returns NULL if there is
  * none. */
-struct hm_dns_named *hm_dns_zones_owner(const struct hm_dns_zones *zones,
-                                        const struct hm_dns_name *apex);
+struct hm_dns_configured_zone *hm_dns_zones_owner(const struct hm_dns_zones *zones,
+                                                  const struct hm_dns_name *apex);
 /* Returns the index of a zone, or 0 if it is not configured. Parts that have a zone list in a
  * similar order use the index as a search hint. */
 size_t hm_dns_zones_index(const struct hm_dns_zones *zones, const char *name);
@@ -98,14 +99,14 @@ uint32_t hm_dns_serial_base(const struct hm_records *records, const char *zone);
 /* Returns true while any zone is waiting for its first commit, and therefore returns SERVFAIL. */
 bool hm_dns_zones_wait(const struct hm_dns_zones *zones);
 /* Returns true if there are committed settings, so that the zone is served. */
-bool hm_dns_zone_is_served(const struct hm_dns_named *zone);
+bool hm_dns_zone_is_served(const struct hm_dns_configured_zone *zone);
 /* Returns true if `apex` is one of the reverse zones in `settings`. */
 bool hm_dns_zone_has_reverse(const struct hm_zone_settings *settings,
                              const struct hm_dns_name *apex);
 /* Makes the configs of all zones for the builder, in `arena`. Sets `crowded`. */
 struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, struct hm_arena *arena);
 /* Returns the builder config of one zone. Call after hm_dns_zones_configs. */
-struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_named *zone);
+struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_configured_zone *zone);
 /* Builds, in `arena`, the next write of settings for new or reloaded zones, and sets their
  * `in_write`. The write also records that this node (`self`) serves them. Returns false if
  * nothing is due. Sets `write_at` to the time of the next call, or to HM_NEVER if a call is
@@ -120,11 +121,13 @@ bool hm_dns_zones_repair_allowed(const struct hm_dns_zones *zones, const struct 
                                  struct hm_arena *arena, struct hm_module_write *out);
 /* Returns true if committing the configuration would turn a secondary zone into an empty primary
  * zone. A reload defers the commit until the zone has records. */
-bool hm_dns_zone_loses_copy(const struct hm_dns_named *zone, const struct hm_records *records);
+bool hm_dns_zone_loses_copy(const struct hm_dns_configured_zone *zone,
+                            const struct hm_records *records);
 /* Returns true if the status output omits the zone: there are very many zones, and this zone
  * matches the configuration and has no generated names. */
-bool hm_dns_zone_is_quiet(const struct hm_dns_zones *zones, const struct hm_dns_named *zone);
+bool hm_dns_zone_is_quiet(const struct hm_dns_zones *zones,
+                          const struct hm_dns_configured_zone *zone);
 /* Appends a human-readable description of the zone's state to `out`. */
-void hm_dns_zones_describe(const struct hm_dns_named *zone, const struct hm_records *records,
-                           struct hm_buf *out);
+void hm_dns_zones_describe(const struct hm_dns_configured_zone *zone,
+                           const struct hm_records *records, struct hm_buf *out);
 void hm_dns_zones_fini(struct hm_dns_zones *zones);

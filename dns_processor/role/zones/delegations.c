@@ -49,7 +49,7 @@ bool hm_dns_delegations_concern(const struct hm_dns_delegations *delegations,
 }
 
 /* Returns true if the zone has servers, to which clients can be referred. */
-static bool has_servers(const struct hm_records *records, const struct hm_dns_record *zone)
+static bool has_servers(const struct hm_records *records, const struct hm_dns_zone_settings *zone)
 {
     HM_LOCAL(hm_arena, arena);
     size_t count;
@@ -107,8 +107,9 @@ static void add_delegation(struct hm_dns_delegations *delegations,
 }
 
 /* Returns true if these records delegate a name of the zone. */
-static bool has_cut(const struct hm_dns_delegations *delegations, const struct hm_dns_named *zone,
-                    struct hm_module_ctx *ctx, struct hm_bytes within, struct hm_bytes records)
+static bool has_cut(const struct hm_dns_delegations *delegations,
+                    const struct hm_dns_configured_zone *zone, struct hm_module_ctx *ctx,
+                    struct hm_bytes within, struct hm_bytes records)
 {
     HM_LOCAL(hm_arena, arena);
     return hm_dns_static_has(records, HM_DNS_NS) &&
@@ -195,7 +196,7 @@ static void add_cut(const struct hm_dns_zones *own, struct hm_bytes key,
 }
 
 /* Adds the delegations of a zone file. */
-static void add_filed(const struct hm_dns_zones *own, const struct hm_dns_named *zone,
+static void add_filed(const struct hm_dns_zones *own, const struct hm_dns_configured_zone *zone,
                       struct hm_module_ctx *ctx, struct hm_dns_delegations *out)
 {
     struct hm_dns_blocks_walk walk;
@@ -260,8 +261,8 @@ bool hm_dns_delegations_look(struct hm_dns_delegations *delegations, const struc
             continue;
         }
         item.name = hm_dns_text(&fresh.arena, record->key);
-        if (hm_dns_record_read(item.name, hm_arena_copy(&fresh.arena, record->value), &fresh.arena,
-                               &item.zone) != HM_OK ||
+        if (hm_dns_zone_settings_decode(item.name, hm_arena_copy(&fresh.arena, record->value),
+                                        &fresh.arena, &item.zone) != HM_OK ||
             !has_servers(records, &item.zone)) {
             continue;
         }
@@ -295,7 +296,7 @@ struct hm_dns_zone_config *hm_dns_delegations_configs(const struct hm_dns_delega
         memcpy(all, own, count * sizeof *all);
     }
     for (size_t i = 0; i < delegations->count; i++) {
-        all[count + i] = hm_dns_record_config(&delegations->items[i].zone);
+        all[count + i] = hm_dns_zone_settings_for_builder(&delegations->items[i].zone);
         all[count + i].owner = all[count + i].name;
         all[count + i].name = delegations->items[i].name;
         all[count + i].copied = delegations->items[i].copied;

@@ -12,8 +12,9 @@
 #include <hivemind/module.h>
 
 struct hm_dns_delegation {
-    const char *name;          /* name of the delegated zone */
-    struct hm_dns_record zone; /* settings of the zone; for a reverse zone, of its forward zone */
+    const char *name; /* name of the delegated zone */
+    struct hm_dns_zone_settings
+        zone;       /* settings of the zone; for a reverse zone, of its forward zone */
     uint64_t index; /* log index of the committed zone; 0: the delegation comes from NS records */
     bool copied;    /* it is a secondary zone */
 };

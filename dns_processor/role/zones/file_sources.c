@@ -332,7 +332,7 @@ static void report_difference(struct hm_dns *dns, struct source *source)
 
 /* Marks a file that was configured before its zone was committed as the zone's initial content,
  * regardless of which of the two is written first. */
-static void note_new_zone(const struct source *source, struct hm_dns_named *zone)
+static void note_new_zone(const struct source *source, struct hm_dns_configured_zone *zone)
 {
     zone->awaits_first_commit =
         source->path && !source->broken && (zone->awaits_first_commit || zone->index == 0);
@@ -340,7 +340,7 @@ static void note_new_zone(const struct source *source, struct hm_dns_named *zone
 
 /* Decides whether to commit the file. As for other settings, the first node commits them for a new
  * zone, and later a reload commits changes. */
-static void look_at(struct hm_dns *dns, struct source *source, struct hm_dns_named *zone,
+static void look_at(struct hm_dns *dns, struct source *source, struct hm_dns_configured_zone *zone,
                     struct plan *plan)
 {
     HM_LOCAL(hm_buf, value);

@@ -50,7 +50,7 @@ static void look_at_zones(struct hm_dns *dns, hm_ms now)
     const struct hm_records *records = hm_module_records(dns->ctx);
     serials->look_at = HM_NEVER;
     for (size_t i = 0; i < dns->zones.count && !serials->write; i++) {
-        const struct hm_dns_named *zone = &dns->zones.items[i];
+        const struct hm_dns_configured_zone *zone = &dns->zones.items[i];
         struct hm_bytes base = {0};
         if (hm_dns_zone_option(records, zone->name, HM_DNS_OPTION_SERIAL, &base) ||
             !hm_dns_committed_is_needed(dns, zone)) {

@@ -78,19 +78,20 @@ static void reply_with_zones(struct hm_module_ctx *ctx, const struct hm_role_req
 /* Adds the serial, name count and age of a zone, if this node serves it. */
 static void add_content(struct hm_dns *dns, const char *name, json_t *zones)
 {
-    const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(name));
-    uint32_t serial = dns->serial + (named ? named->serial_base : 0);
+    const struct hm_dns_configured_zone *configured =
+        hm_dns_zones_find(&dns->zones, hm_bytes_of_text(name));
+    uint32_t serial = dns->serial + (configured ? configured->serial_base : 0);
     struct hm_dns_name apex;
     struct hm_dns_image *image = NULL;
     uint64_t age_s;
-    if (!named || !dns->map || hm_dns_name_parse(name, &apex) != HM_OK) {
+    if (!configured || !dns->map || hm_dns_name_parse(name, &apex) != HM_OK) {
         return;
     }
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(dns->map, &apex);
     if (!zone || !hm_dns_name_equal(hm_dns_zone_name(zone), &apex)) {
         return;
     }
-    if (named->sources == HM_DNS_SOURCES_SECONDARY) {
+    if (configured->sources == HM_DNS_SOURCES_SECONDARY) {
         if (hm_dns_committed_now(dns, &apex, &image) != HM_OK) {
             return;
         }

@@ -131,7 +131,7 @@ static void add_namers(const struct hm_dns *dns, const char *zone, struct namese
 }
 
 void hm_dns_set_nameservers(const struct hm_dns *dns, struct hm_dns_build *build, size_t index,
-                            const struct hm_dns_record *zone)
+                            const struct hm_dns_zone_settings *zone)
 {
     struct nameservers servers = {0};
     HM_LOCAL(hm_buf, error);
@@ -187,7 +187,7 @@ static void add_local_records(const struct hm_records *records, const struct hm_
                               struct hm_module_write *out)
 {
     for (size_t i = 0; i < zones->count && out->changes_count < CHANGES_MAX; i++) {
-        const struct hm_dns_named *zone = &zones->items[i];
+        const struct hm_dns_configured_zone *zone = &zones->items[i];
         if (zone->index && hm_dns_zone_servers_add(records, zone->name, self, arena, out)) {
             hm_dns_write_if(out, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name), zone->index);
         }

@@ -12,7 +12,7 @@
 
 struct hm_dns;
 struct hm_dns_build;
-struct hm_dns_record;
+struct hm_dns_zone_settings;
 struct hm_dns_zones;
 
 struct hm_dns_zone_server {
@@ -46,7 +46,7 @@ struct hm_bytes *hm_dns_live_servers(const struct hm_records *records, size_t *c
 /* Sets the name servers of zone `index`: those of its settings, or the DNS nodes that serve the
  * zone. */
 void hm_dns_set_nameservers(const struct hm_dns *dns, struct hm_dns_build *build, size_t index,
-                            const struct hm_dns_record *zone);
+                            const struct hm_dns_zone_settings *zone);
 /* Adds the change that makes this node a server of a zone. Returns false if it is recorded
  * already. */
 bool hm_dns_zone_servers_add(const struct hm_records *records, const char *zone,

@@ -17,7 +17,7 @@ struct hm_dns_zone_settings_sync {
 };
 
 /* Logs once that the committed settings of a zone differ from this node's configuration. */
-static void log_zone_difference(struct hm_dns *dns, struct hm_dns_named *zone)
+static void log_zone_difference(struct hm_dns *dns, struct hm_dns_configured_zone *zone)
 {
     bool news = zone->agreement == HM_DNS_ZONE_DIFFERS || zone->agreement == HM_DNS_ZONE_UNSOUND;
     const struct hm_records *records = hm_module_records(dns->ctx);
@@ -124,7 +124,7 @@ static hm_ms writing_deadline(const struct hm_dns *dns)
 
 /* Handles the result of the write for one zone. Returns true if the zone still differs, so that
  * another write may be needed. */
-static bool handle_zone_result(struct hm_dns *dns, struct hm_dns_named *zone,
+static bool handle_zone_result(struct hm_dns *dns, struct hm_dns_configured_zone *zone,
                                const struct hm_reply *answer)
 {
     bool again = false;

@@ -26,7 +26,7 @@
 
 static unsigned zone_changes;
 
-static bool needs_all(const struct hm_dns *dns, const struct hm_dns_named *zone)
+static bool needs_all(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
     (void)dns;
     (void)zone;

@@ -674,7 +674,8 @@ TEST(test_a_file_creates_its_zone_once)
     complete(&running);
     snprintf(zones, sizeof zones, "zones: [{name: a.internal, sources: [{file: %s}]}]\n", path);
     reload(&running, zones);
-    const struct hm_dns_named *zone = &((struct hm_dns *)running.ctx.state)->zones.items[0];
+    const struct hm_dns_configured_zone *zone =
+        &((struct hm_dns *)running.ctx.state)->zones.items[0];
     assert_true(zone->awaits_first_commit);
     put_zone(&running, "a.internal", 5, NULL);
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "a.internal file",
