@@ -5,7 +5,7 @@
 #include "dns_processor/wire/messages.h"
 
 #include "core/base/memory.h"
-#include "dns_processor/role/transfers/transfer_states.h"
+#include "dns_processor/role/transfer_states.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/json.h>

@@ -2,8 +2,8 @@
  * records that the cluster's DNS servers generate. */
 #pragma once
 
-#include "dns_processor/records/zone_file_parser.h"
 #include "dns_processor/wire/messages.h"
+#include "modules/dns/file/zone_file_parser.h"
 
 struct hm_dns_content_record;
 

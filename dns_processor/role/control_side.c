@@ -1,11 +1,11 @@
 /* The control side of the dns role: its scopes, and its advice after a revocation. */
 #include "core/base/words.h"
+#include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/records/static_records.h"
-#include "dns_processor/role/cluster_names/consul_names.h"
-#include "dns_processor/role/keys/sealed_keys.h"
-#include "dns_processor/role/updates/update_signatures.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"
+#include "modules/dns/keystore/sealed_keys.h"
+#include "modules/dns/update/update_signatures.h"
 #include <hivemind/records.h>
 
 #include <hivemind/control.h>

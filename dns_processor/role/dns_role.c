@@ -3,12 +3,12 @@
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
 #include "core/conf/printer.h"
-#include "dns_processor/role/cluster_names/catalog_sync.h"
+#include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/role/zones/file_sources.h"
 #include "dns_processor/server/filter_chain.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
+#include "modules/dns/file/file_sources.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/sites.h>

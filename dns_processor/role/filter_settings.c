@@ -1,5 +1,5 @@
 /* Creates the filters of the DNS server from the settings, and replaces them at a reload. */
-#include "dns_processor/filters/filters.h"
+#include "dns_processor/server/filters.h"
 
 #include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"

@@ -3,10 +3,10 @@
  * call the subsystems in table order. */
 #pragma once
 
+#include "dns_processor/adapter/record_synthesis.h"
 #include "dns_processor/answers/name_pairs.h"
-#include "dns_processor/role/cluster_names/record_synthesis.h"
 #include "dns_processor/role/replies.h"
-#include "dns_processor/role/transfers/transfer_states.h"
+#include "dns_processor/role/transfer_states.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/role/zones/configured_zones.h"
 #include "dns_processor/server/server.h"

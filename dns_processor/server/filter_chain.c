@@ -2,8 +2,8 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "dns_processor/filters/filter_loader.h"
-#include "dns_processor/filters/filters.h"
+#include "dns_processor/server/filter_loader.h"
+#include "dns_processor/server/filters.h"
 #include "dns_processor/wire/packet.h"
 
 #include <sys/random.h>

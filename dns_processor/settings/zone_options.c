@@ -5,10 +5,10 @@
 #include "dns_processor/answers/tag_filter.h"
 #include "dns_processor/dnssec/key.h"
 #include "dns_processor/dnssec/p256.h"
-#include "dns_processor/settings/primaries.h"
-#include "dns_processor/settings/secondaries.h"
-#include "dns_processor/settings/update_grants.h"
 #include "dns_processor/settings/zone_timers.h"
+#include "modules/dns/secondary/primaries.h"
+#include "modules/dns/transfer/secondaries.h"
+#include "modules/dns/update/update_grants.h"
 
 #include <string.h>
 

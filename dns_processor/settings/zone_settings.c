@@ -9,11 +9,11 @@
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"
-#include "dns_processor/settings/primaries.h"
-#include "dns_processor/settings/secondaries.h"
-#include "dns_processor/settings/update_grants.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_timers.h"
+#include "modules/dns/secondary/primaries.h"
+#include "modules/dns/transfer/secondaries.h"
+#include "modules/dns/update/update_grants.h"
 
 #include <string.h>
 

@@ -6,7 +6,7 @@
 
 /* Clocks that differ by more than this do not agree. Two clocks that both agree with most others
  * may differ by twice as much; the steps of a key rollover have an hour to spare
- * (dns_processor/dnssec/rollover_stages.h). */
+ * (modules/dns/dnssec/rollover_stages.h). */
 #define CLOCK_OFF_MS    600000u
 #define AGREED_FOR_MS   3600000u
 #define DIFFERED_FOR_MS 5000u

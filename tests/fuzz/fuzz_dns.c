@@ -4,9 +4,9 @@
 #include "core/conf/parser.h"
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/answers/signed_images.h"
-#include "dns_processor/axfr/transfer_messages.h"
 #include "dns_processor/server/query_handler.h"
 #include "dns_processor/wire/tsig_keys.h"
+#include "modules/dns/transfer/transfer_messages.h"
 #include "tests/conf_parse.h"
 
 #include <ldns/ldns.h>

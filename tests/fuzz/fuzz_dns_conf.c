@@ -2,11 +2,11 @@
  * zone option must have the same value in the cluster's records as in the file. Files that the
  * settings refer to are not opened. */
 #include "core/base/assert.h"
-#include "dns_processor/settings/primaries.h"
-#include "dns_processor/settings/secondaries.h"
-#include "dns_processor/settings/update_grants.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_timers.h"
+#include "modules/dns/secondary/primaries.h"
+#include "modules/dns/transfer/secondaries.h"
+#include "modules/dns/update/update_grants.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/dns/dns_node.h"
 

@@ -5,17 +5,17 @@
  * (u16, little endian). In them, MARK is replaced by the zone's name: in wire format if a 0
  * follows, otherwise as text. */
 #include "core/base/assert.h"
+#include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/records/static_records.h"
-#include "dns_processor/role/cluster_names/consul_names.h"
-#include "dns_processor/role/keys/sealed_keys.h"
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/role/updates/update_batch.h"
 #include "dns_processor/role/zone_images/zone_history.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
+#include "modules/dns/keystore/sealed_keys.h"
+#include "modules/dns/update/update_batch.h"
 #include "tests/unit/dns/dns_node.h"
 
 #include <hivemind/codec.h>

@@ -3,9 +3,9 @@
  * as soon as this node has applied the conflicting change. */
 
 #include "core/base/words.h"
+#include "dns_processor/adapter/catalog_sync.h"
+#include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/added_records/record_rules.h"
-#include "dns_processor/role/cluster_names/catalog_sync.h"
-#include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
 

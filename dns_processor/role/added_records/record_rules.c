@@ -1,10 +1,10 @@
 #include "dns_processor/role/added_records/record_rules.h"
 
 #include "core/base/words.h"
+#include "dns_processor/adapter/cluster_view.h"
+#include "dns_processor/adapter/role_records.h"
 #include "dns_processor/records/occluded.h"
 #include "dns_processor/records/record_validation.h"
-#include "dns_processor/role/cluster_names/cluster_view.h"
-#include "dns_processor/role/cluster_names/role_records.h"
 #include "dns_processor/role/zones/configured_zones.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"

@@ -1,9 +1,9 @@
 /* Logs a warning when static records are shadowed by a service, virtual host or host with the
  * same name. `hivemind dns list` shows all shadowed records. */
 #include "core/base/words.h"
+#include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/records/zone_image.h"
 #include "dns_processor/role/added_records/record_rules.h"
-#include "dns_processor/role/cluster_names/cluster_view.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/wire/record_types.h"
 

@@ -1,7 +1,7 @@
 #include "dns_processor/role/zone_images/committed_hosts.h"
 
 #include "core/base/memory.h"
-#include "dns_processor/role/cluster_names/cluster_view.h"
+#include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/role/zone_records.h"
 
 static bool collect_service(void *context, const struct hm_name *name, struct hm_dns_targets *out)

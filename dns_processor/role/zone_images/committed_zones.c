@@ -7,12 +7,12 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "dns_processor/role/cluster_names/catalog_sync.h"
-#include "dns_processor/role/signing/signing_keys.h"
+#include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/zone_history.h"
 #include "dns_processor/role/zone_images/zone_image_builder.h"
 #include "dns_processor/settings/zone_settings.h"
+#include "modules/dns/dnssec/signing_keys.h"
 
 #include <hivemind/system.h>
 

@@ -2,7 +2,7 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "dns_processor/role/cluster_names/catalog_sync.h"
+#include "dns_processor/adapter/catalog_sync.h"
 
 #define SHARED_AT_ONCE 250u
 

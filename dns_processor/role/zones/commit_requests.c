@@ -3,9 +3,9 @@
  * may have committed something newer. */
 #include "core/base/words.h"
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/role/zones/file_sources.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
+#include "modules/dns/file/file_sources.h"
 
 /* Replies once this node's settings for the zone are committed. */
 static bool reply_when_committed(struct hm_dns *dns, const struct hm_role_request *request,

@@ -3,7 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "dns_processor/role/cluster_names/cluster_view.h"
+#include "dns_processor/adapter/cluster_view.h"
 #include "dns_processor/settings/zone_options.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 /* Commits the settings of zones from this node's configuration, and which zones it serves. */
-#include "dns_processor/role/cluster_names/catalog_sync.h"
-#include "dns_processor/role/cluster_names/consul_names.h"
+#include "dns_processor/adapter/catalog_sync.h"
+#include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_servers.h"
 

@@ -3,7 +3,7 @@
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/wire/message.h"
-#include "dns_processor/role/cluster_names/catalog_sync.h"
+#include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/server/socket.h"
 #include "dns_processor/settings/zone_settings.h"

@@ -2,8 +2,8 @@
  * images, regardless of when they started. */
 #include "core/base/random.h"
 #include "core/wire/message.h"
+#include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/answers/rebuild_queue.h"
-#include "dns_processor/role/cluster_names/consul_names.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/role/zone_images/zone_history.h"

@@ -1,9 +1,9 @@
 /* Tests that the cost of decoding hostile DNS messages is bounded. Every message is decoded
  * twice: as a dynamic update, and as the response to a transfer request. */
 #include "core/base/memory.h"
-#include "dns_processor/axfr/axfr_client.h"
 #include "dns_processor/records/record_printer.h"
-#include "dns_processor/records/update_message.h"
+#include "modules/dns/secondary/axfr_client.h"
+#include "modules/dns/update/update_message.h"
 #include "tests/unit/test.h"
 
 #include <sys/resource.h>

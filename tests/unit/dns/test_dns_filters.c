@@ -2,8 +2,8 @@
  * node. */
 #include "core/base/memory.h"
 #include "core/conf/parser.h"
-#include "dns_processor/filters/filters.h"
-#include "dns_processor/filters/prefixes.h"
+#include "dns_processor/server/filters.h"
+#include "dns_processor/settings/prefixes.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"
 

@@ -2,7 +2,7 @@
 #include "core/base/memory.h"
 #include "core/wire/message.h"
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/role/transfers/transfer_states.h"
+#include "dns_processor/role/transfer_states.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/server_settings.h"
 #include "dns_processor/settings/zone_options.h"

@@ -1,7 +1,7 @@
 /* Tests DNSSEC keys, signatures and the NSEC chain, using ldns as the validator. */
 #include "dns_processor/answers/signed_images.h"
-#include "dns_processor/dnssec/rollover_stages.h"
 #include "dns_processor/wire/packet.h"
+#include "modules/dns/dnssec/rollover_stages.h"
 #include "tests/unit/dns/dns_fixture.h"
 #include "tests/unit/dns/dnssec_zone.h"
 #include "tests/unit/test.h"

@@ -1,5 +1,6 @@
 /* Tests NSEC3 denial of existence with the zone and responses of RFC 5155, appendices A and B.
- * Signatures are omitted here; tests/system/dns/test_secondary.py runs real validators. */
+ * Signatures are omitted here; modules/dns/secondary/tests/test_secondary.py runs real validators.
+ */
 #include "dns_processor/dnssec/nsec3.h"
 #include "dns_processor/dnssec/signed_answer.h"
 #include "tests/unit/dns/dns_fixture.h"

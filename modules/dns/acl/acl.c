@@ -1,0 +1,94 @@
+/* Filter `acl`: answers only clients with permitted addresses. */
+#include "core/base/memory.h"
+#include "dns_processor/server/filters.h"
+#include "dns_processor/settings/prefixes.h"
+#include "dns_processor/wire/name.h"
+
+#include <arpa/nameser.h>
+
+static const char *const actions[] = {"refuse", "drop", NULL};
+
+static const struct hm_conf_key keys[] = {
+    {"allow", HM_CONF_PREFIX, HM_CONF_LIST, .absent = "all clients that are not in `deny`",
+     .help = "networks that may send queries"},
+    {"deny", HM_CONF_PREFIX, HM_CONF_LIST,
+     .help = "networks that may not send queries; takes precedence over `allow`"},
+    {"zones", HM_CONF_TEXT, HM_CONF_LIST, .absent = "all names",
+     .help = "apply the ACL only to these domains and their subdomains"},
+    {"action", HM_CONF_CHOICE, .choices = actions, .fallback = "refuse",
+     .help = "how to handle denied queries: respond with REFUSED, or drop them"},
+};
+const struct hm_conf_schema hm_dns_acl_schema = {
+    keys, HM_COUNT(keys),
+    "Allows or denies queries by client address. Does not restrict zone transfers that a zone's "
+    "`transfer` setting permits."};
+
+struct acl {
+    struct hm_dns_prefixes allow;
+    struct hm_dns_prefixes deny;
+    struct hm_dns_name *zones;
+    size_t zone_count;
+    enum hm_dns_filter_action otherwise;
+};
+
+static void init_acl(void *state, const struct hm_conf_node *settings,
+                     const struct hm_dns_filter_environment *, struct hm_conf_errors *errors)
+{
+    struct acl *acl = state;
+    const struct hm_conf_node *zones = hm_conf_get(settings, "zones");
+    bool drops = strcmp(hm_conf_text(settings, "action"), "drop") == 0;
+    hm_dns_prefixes_init(&acl->allow, hm_conf_get(settings, "allow"));
+    hm_dns_prefixes_init(&acl->deny, hm_conf_get(settings, "deny"));
+    acl->otherwise = drops ? HM_DNS_DROP : HM_DNS_REPLY;
+    acl->zones = hm_alloc(zones->count + 1, sizeof *acl->zones);
+    for (const struct hm_conf_node *at = zones->first; at; at = at->next) {
+        struct hm_dns_name *zone = &acl->zones[acl->zone_count++];
+        zone->size = (uint8_t)hm_dns_wire_name(at->text, zone->wire);
+        if (zone->size < 2) {
+            hm_conf_error(errors, &at->origin,
+                          "zones: '%s' is not a valid domain name, such as corp.internal",
+                          at->text);
+        }
+    }
+    if (acl->allow.count + acl->deny.count == 0) {
+        hm_conf_error(errors, &settings->origin,
+                      "acl is empty: set allow or deny, such as allow: [10.0.0.0/8]");
+    }
+}
+
+static void fini_acl(void *state)
+{
+    struct acl *acl = state;
+    hm_dns_prefixes_fini(&acl->allow);
+    hm_dns_prefixes_fini(&acl->deny);
+    hm_free(acl->zones);
+}
+
+static bool is_name_meant(const struct acl *acl, struct hm_bytes name)
+{
+    return acl->zone_count == 0 || HM_FIND(acl->zones, acl->zone_count, zone,
+                                           hm_dns_is_within(name, hm_dns_name_bytes(zone)));
+}
+
+static enum hm_dns_filter_action check_client(void *state, struct hm_dns_exchange *exchange)
+{
+    const struct acl *acl = state;
+    bool allowed =
+        (acl->allow.count == 0 || hm_dns_prefixes_have(&acl->allow, &exchange->client)) &&
+        !hm_dns_prefixes_have(&acl->deny, &exchange->client);
+    if (allowed || exchange->secondary || !is_name_meant(acl, exchange->name)) {
+        return HM_DNS_CONTINUE;
+    }
+    exchange->rcode = ns_r_refused;
+    return acl->otherwise;
+}
+
+const struct hm_dns_filter hm_dns_acl_filter = {
+    .abi = HM_DNS_FILTER_ABI,
+    .name = "acl",
+    .schema = &hm_dns_acl_schema,
+    .state_size = sizeof(struct acl),
+    .init = init_acl,
+    .fini = fini_acl,
+    .query = check_client,
+};
