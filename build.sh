@@ -159,7 +159,7 @@ packages_of() { sed -n 's/^# packages: //p' "$@"; }
 
 # bench_scripts and fuzzer_sources print the paths of all benchmarks and fuzzers, including those of modules.
 bench_scripts() { ls tests/bench/*.sh modules/*/tests/bench/*.sh 2>/dev/null || true; }
-fuzzer_sources() { ls tests/fuzz/fuzz_*.c modules/*/tests/fuzz_*.c 2>/dev/null || true; }
+fuzzer_sources() { ls tests/fuzz/fuzz_*.c modules/{,dns/}*/tests/fuzz_*.c 2>/dev/null || true; }
 
 # configure DIR [MESON-ARGUMENT..]: runs `meson setup`, unless neither the arguments nor the installed
 # packages have changed since the last time. (Meson does not notice by itself when an optional library
@@ -269,7 +269,7 @@ do_test() {
     '') ;;
     --integration) packages+=" $integration" ;;
     --full)
-        packages+=" $integration lintian"
+        packages+=" $integration lintian valgrind"
         if [ "$(uname -m)" != aarch64 ]; then packages+=" $(packages_of tests/arm64.sh)"; fi
         npm=$(command -v npm) || packages+=' npm' # npm may be installed without Debian's package
         ;;

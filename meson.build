@@ -25,7 +25,7 @@ root = include_directories('.', 'core/include')
 layout = [
   'bin/hivemind=core/cli/hivemind',
   'bin/hivemind-lite=core/lite/hivemind-lite',
-  'modules/dns.so=dns_processor/dns.so',
+  'modules/dns.so=modules/dns/dns.so',
   'modules/dns.control.so=dns_processor/dns.control.so',
   'nginx/ngx_hivemind.so=ngx_hivemind/ngx_hivemind.so',
   'nginx/ngx_stream_hivemind.so=ngx_hivemind/ngx_stream_hivemind.so',
@@ -37,6 +37,7 @@ subdir('ngx_hivemind/nginx')
 subdir('core')
 subdir('modules')
 subdir('dns_processor')
+subdir('modules/dns')
 subdir('ngx_hivemind')
 if get_option('b_sanitize') == 'none' and not get_option('fuzz')
   subdir('modules/static')
@@ -48,6 +49,11 @@ if get_option('tests') or get_option('fuzz')
   foreach name : selected_modules
     if import('fs').exists('modules' / name / 'tests/meson.build')
       subdir('modules' / name / 'tests')
+    endif
+  endforeach
+  foreach name : dns_plugins.keys()
+    if import('fs').exists('modules/dns' / name / 'tests/meson.build')
+      subdir('modules/dns' / name / 'tests')
     endif
   endforeach
   # These folders add the tests of the core, and make the targets of the lists.

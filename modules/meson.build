@@ -73,7 +73,7 @@ module_sources = {}
 module_libs = {}
 module_dependency = {} # links one module into a test
 modules_static_link_args = []
-module_list = ['MODULE(dns)'] # built in dns_processor/
+module_list = ['MODULE(dns)'] # linked in modules/dns/
 foreach module_name : selected_modules
   module = {}
   subdir(module_name)

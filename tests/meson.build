@@ -45,8 +45,8 @@ if cmocka.found()
   node_cluster = declare_dependency(dependencies: node,
     link_with: static_library('node_cluster', 'unit/node_cluster.c', dependencies: [node, cmocka]))
   # The dns role with a simulated node. It is linked whole, so that the real node's functions are not used instead.
-  dns_node = declare_dependency(dependencies: [dns_role, dns_fixture, io, state],
-    link_whole: static_library('dns_node', 'unit/dns/dns_node.c', dependencies: [dns_role, dns_fixture, io, state, cmocka]))
+  dns_node = declare_dependency(dependencies: [dns_fixture, io, state],
+    link_whole: static_library('dns_node', 'unit/dns/dns_node.c', dependencies: [dns_fixture, io, state, cmocka]))
 else
   # Lets the rows that name these libraries be evaluated; no unit test is built.
   dns_fixture = []

@@ -162,7 +162,7 @@ skipped() {
 # bug does not block a change. `./build.sh fuzz` searches for new inputs.
 fuzzers() {
     local source name start=$SECONDS
-    for source in tests/fuzz/fuzz_*.c modules/*/tests/fuzz_*.c; do
+    for source in tests/fuzz/fuzz_*.c modules/{,dns/}*/tests/fuzz_*.c; do
         name=$(basename "$source" .c)
         while [ "$(jobs -rp | wc -l)" -ge 2 ]; do wait -n; done
         if tests/fuzz/run.sh "${name#fuzz_}" "$fuzz_seconds" >"$logs/$name.log" 2>&1; then

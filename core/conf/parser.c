@@ -157,21 +157,36 @@ static void report_unknown(struct reader *reader, const struct hm_conf_node *map
     hm_conf_error(reader->errors, &at, "%s", hm_buf_text(&text));
 }
 
+/* Reports a key whose implementation is absent. A top-level key belongs to a module. A key inside a
+ * section belongs to a plugin that is compiled into the section's module. */
+static void report_unavailable(struct reader *reader, const struct hm_conf_node *map,
+                               const struct hm_conf_key *key)
+{
+    struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
+    if (map->key) {
+        hm_conf_error(reader->errors, &at,
+                      "%s requires the plugin '%s', which this build does not contain: install a "
+                      "build with the plugin, or remove the key",
+                      key->name, key->needs);
+        return;
+    }
+    hm_conf_error(reader->errors, &at,
+                  "%s belongs to module %s, which this node does not load: add %s to "
+                  "'roles' or 'middlewares', %s",
+                  key->name, key->needs, key->needs,
+                  strstr(at.file, "conf.d/")
+                      ? "or create a directory NAME.d next to the node's file NAME.yaml, "
+                        "which the node then reads instead of conf.d"
+                      : "or remove the key");
+}
+
 static const struct hm_conf_key *find_row(struct reader *reader, const struct hm_conf_node *map,
                                           const char *name)
 {
     const struct hm_conf_key *key = hm_conf_row(map->schema, name);
     if (key) {
         if (key->needs && reader->conf->mode == HM_CONF_WHOLE) {
-            struct hm_conf_origin at = hm_conf_events_origin(&reader->events);
-            hm_conf_error(reader->errors, &at,
-                          "%s belongs to module %s, which this node does not load: add %s to "
-                          "'roles' or 'middlewares', %s",
-                          name, key->needs, key->needs,
-                          strstr(at.file, "conf.d/")
-                              ? "or create a directory NAME.d next to the node's file NAME.yaml, "
-                                "which the node then reads instead of conf.d"
-                              : "or remove the key");
+            report_unavailable(reader, map, key);
         }
         return key->needs ? NULL : key;
     }

@@ -8,8 +8,6 @@
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/listen_addresses.h"
 #include "dns_processor/settings/zone_options.h"
-#include "modules/dns/dnssec/signing_keys.h"
-#include "modules/dns/secondary/secondary_zones.h"
 
 #include <hivemind/sites.h>
 
@@ -204,8 +202,7 @@ static void rebuild_map(struct hm_dns *dns)
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_zone_config *configs = hm_dns_zones_configs(&dns->zones, &arena);
-    hm_dns_signing_configure(dns, configs);
-    hm_dns_secondary_configure(dns, configs);
+    HM_DNS_CALL_SUBSYSTEMS(configure_zones, dns, configs)
     dns->composer.ttl_most = follow->stale ? STALE_TTL_S : 0;
     hm_dns_synthesis_begin(&dns->composer, configs, dns->zones.count);
     struct hm_dns_map *map = dns->composer.build->map;

@@ -6,7 +6,6 @@
 #include "dns_processor/adapter/role_records.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
-#include "modules/dns/dnssec/signing_keys.h"
 
 #include <hivemind/sites.h>
 
@@ -39,7 +38,7 @@ void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zon
     struct hm_dns_zone_config *configs =
         hm_dns_delegations_configs(&composer->delegations, zones, count, &arena);
     count += composer->delegations.count;
-    hm_dns_signing_delegate(composer->dns, configs, count, &arena);
+    HM_DNS_CALL_SUBSYSTEMS(add_ds_keys, composer->dns, configs, count, &arena)
     for (size_t i = 0; i < count; i++) {
         configs[i].ttl_most = composer->ttl_most;
     }

@@ -2,9 +2,8 @@
 #pragma once
 
 #include "core/include/hivemind/command.h"
-#include "dns_processor/dnssec/key.h"
 #include "dns_processor/wire/messages.h"
-#include "dns_processor/wire/tsig.h"
+#include "dns_processor/wire/name.h"
 
 #include <jansson.h>
 
@@ -16,18 +15,8 @@ extern const struct hm_cli_command hm_dns_command_add;
 extern const struct hm_cli_command hm_dns_command_set;
 extern const struct hm_cli_command hm_dns_command_remove;
 extern const struct hm_cli_command hm_dns_command_list;
-extern const struct hm_cli_command hm_dns_command_export;
-extern const struct hm_cli_command hm_dns_command_import;
 extern const struct hm_cli_command hm_dns_command_query;
-extern const struct hm_cli_command hm_dns_command_key_add;
-extern const struct hm_cli_command hm_dns_command_key_remove;
-extern const struct hm_cli_command hm_dns_command_key_list;
-extern const struct hm_cli_command hm_dns_command_key_export;
-extern const struct hm_cli_command hm_dns_command_ds;
-extern const struct hm_cli_command hm_dns_command_roll;
 extern const struct hm_cli_command hm_dns_command_serial;
-extern const struct hm_cli_command hm_dns_command_transfer;
-extern const struct hm_cli_command hm_dns_command_notify;
 
 /* Prints the changed zone, a description of the change (`how`) and its log index. */
 void hm_dns_command_changed(struct hm_cli *cli, const char *zone, const char *how, uint64_t index);
@@ -40,6 +29,9 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
  * name in `zone`. Returns the exit code. */
 int hm_dns_command_request(struct hm_cli *cli, uint32_t number, struct hm_dns_zone_operation ask,
                            char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer);
+/* Makes a DNS node run the operation `number` now, for the zone in the first argument. Prints
+ * `prefix` and the reply. Returns the exit code. */
+int hm_dns_command_trigger(struct hm_cli *cli, uint32_t number, const char *prefix);
 /* Splits the name of a listed item. Returns the name relative to the zone. `configured` is set if
  * commands cannot change the records; `role` receives the role that publishes them, or no bytes. */
 struct hm_bytes hm_dns_command_item_name(const struct hm_dns_list_name *item, bool *configured,
@@ -52,15 +44,6 @@ int hm_dns_command_names(struct hm_cli *cli, const char *zone,
 /* Warns that `count` records do not resolve behind a forwarder, because they leave the zone
  * (hm_dns_static_leaves_zone). Prints nothing if `count` is 0. */
 void hm_dns_command_warn_of_forwarders(struct hm_cli *cli, const char *zone, size_t count);
-/* Prints the static records that are currently not served, with reasons. Returns the exit code. */
-int hm_dns_command_hidden(struct hm_cli *cli, const char *zone);
-/* Reads a DNSSEC key from PATH.key and PATH.private into `out`, in the format of
- * hm_dnssec_key_read. The caller must wipe `out`. Returns the size. On failure, prints an error,
- * sets `code` to the exit code and returns 0. */
-size_t hm_dns_command_signing_key(struct hm_cli *cli, const char *path,
-                                  uint8_t out[HM_DNSSEC_SECRET_BYTES_MAX], int *code);
-/* Gets a TSIG key with its secret, which the caller must wipe. Returns the exit code. */
-int hm_dns_command_key(struct hm_cli *cli, const char *word, struct hm_dns_tsig_key *out);
 
 /* Fetches a DNS node's answer for a name with an explanation, like GET /dns/why. The caller
  * frees `reported`. Returns the exit code. */

@@ -2,6 +2,7 @@
  * DNS node (record_requests.c). The CLI parses and formats the record text. */
 #include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
+#include "dns_processor/commands/record_batch.h"
 #include "dns_processor/records/record_printer.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
@@ -296,7 +297,7 @@ static int run_list(struct hm_cli *cli)
     hm_cli_json_array(cli, NULL);
     int code = hm_dns_command_names(cli, zone, put_name, cli);
     hm_cli_json_close(cli);
-    return code == EXIT_OK ? hm_dns_command_hidden(cli, zone) : code;
+    return code == EXIT_OK ? hm_dns_command_print_shadowed(cli, zone) : code;
 }
 
 const struct hm_cli_command hm_dns_command_list = {

@@ -2,6 +2,7 @@
  * to a DNS node (zone_requests.c). */
 #include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
+#include "dns_processor/plugins.h"
 #include "dns_processor/wire/messages.h"
 
 #include "core/base/memory.h"
@@ -14,6 +15,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+#define TRIGGER_TIMEOUT_MS 15000u /* exceeds the idle timeout for a primary */
 
 /* ---- zones ---- */
 
@@ -268,6 +271,21 @@ int hm_dns_command_request(struct hm_cli *cli, uint32_t number, struct hm_dns_zo
     return hm_cli_request(cli, number, body.data, body.size, ask.timeout_ms, answer);
 }
 
+int hm_dns_command_trigger(struct hm_cli *cli, uint32_t number, const char *prefix)
+{
+    char zone[HM_DOMAIN_MAX + 1];
+    struct hm_cli_reply answer;
+    int code = hm_dns_command_request(
+        cli, number, (struct hm_dns_zone_operation){.now = true, .timeout_ms = TRIGGER_TIMEOUT_MS},
+        zone, &answer);
+    if (code == EXIT_OK) {
+        hm_cli_print(cli, "%s%s", prefix, answer.reason);
+        hm_dns_command_json(cli, NULL,
+                            json_pack("{s:s, s:s}", "zone", zone, "done", answer.reason));
+    }
+    return code;
+}
+
 static int run_forget(struct hm_cli *cli)
 {
     char zone[HM_DOMAIN_MAX + 1];
@@ -310,26 +328,24 @@ static const struct hm_cli_command forget = {
 
 /* ---- the group ---- */
 
-static const struct hm_cli_command *const list[] = {&zones,
-                                                    &forget,
-                                                    &hm_dns_command_commit,
-                                                    &hm_dns_command_add,
-                                                    &hm_dns_command_set,
-                                                    &hm_dns_command_remove,
-                                                    &hm_dns_command_list,
-                                                    &hm_dns_command_import,
-                                                    &hm_dns_command_export,
-                                                    &hm_dns_command_serial,
-                                                    &hm_dns_command_transfer,
-                                                    &hm_dns_command_notify,
-                                                    &hm_dns_command_query,
-                                                    &hm_dns_command_key_add,
-                                                    &hm_dns_command_key_remove,
-                                                    &hm_dns_command_key_list,
-                                                    &hm_dns_command_key_export,
-                                                    &hm_dns_command_ds,
-                                                    &hm_dns_command_roll,
-                                                    NULL};
+static const struct hm_cli_command *const list[] = {
+    &zones,
+    &forget,
+    &hm_dns_command_commit,
+    &hm_dns_command_add,
+    &hm_dns_command_set,
+    &hm_dns_command_remove,
+    &hm_dns_command_list,
+#define PLUGIN_RECORD_COMMAND(name) &hm_dns_command_##name,
+#include "dns_processor/plugin_rows.def"
+    &hm_dns_command_serial,
+#define PLUGIN_TRANSFER_COMMAND(name) &hm_dns_command_##name,
+#include "dns_processor/plugin_rows.def"
+    &hm_dns_command_query,
+#define PLUGIN_KEY_COMMAND(name) &hm_dns_command_##name,
+#include "dns_processor/plugin_rows.def"
+    NULL,
+};
 
 static const struct hm_cli_completion completions[] = {
     {"ZONE", "zone", "zones"},

@@ -2,8 +2,22 @@
  * records that the cluster's DNS servers generate. */
 #pragma once
 
+#include "core/conf/error_list.h"
 #include "dns_processor/wire/messages.h"
-#include "modules/dns/file/zone_file_parser.h"
+#include "dns_processor/wire/name.h"
+
+/* Limit for one zone, including all included files. */
+#define HM_DNS_ZONE_FILE_BYTES_MAX (64u << 20)
+
+/* A record from a zone file, a transfer or the configuration. */
+struct hm_dns_file_record {
+    struct hm_conf_origin at; /* position in the file */
+    struct hm_dns_name name;
+    uint16_t type;
+    uint32_t ttl; /* seconds */
+    /* Names in the data are in lower case and not compressed; valid during the call. */
+    struct hm_bytes rdata;
+};
 
 struct hm_dns_content_record;
 

@@ -2,10 +2,9 @@
 #include "core/base/words.h"
 #include "dns_processor/adapter/consul_names.h"
 #include "dns_processor/records/static_records.h"
+#include "dns_processor/role/plugin_scopes.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"
-#include "modules/dns/keystore/sealed_keys.h"
-#include "modules/dns/update/update_signatures.h"
 #include <hivemind/records.h>
 
 #include <hivemind/control.h>

@@ -8,7 +8,6 @@
 #include "dns_processor/server/filter_chain.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
-#include "modules/dns/file/file_sources.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/sites.h>
@@ -20,7 +19,7 @@ static void on_check(const struct hm_conf_node *section, const struct hm_conf_no
     HM_LOCAL(hm_dns_settings, settings);
     hm_dns_settings_read(section, root, &settings, errors);
     if (section) {
-        hm_dns_file_sources_check(section, errors);
+        HM_DNS_CALL_SUBSYSTEMS(check, section, errors)
         hm_dns_filters_free(
             hm_dns_filters_new(hm_conf_get(section, "filters"), 1, &nobody, NULL, errors));
     }
@@ -274,13 +273,12 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_dns_thread_leave();
 }
 
-/* The handlers authorize the requests for keys and ACME challenges, because the required privilege
- * depends on the action and on the sender's role. */
+/* The handler authorizes the requests for ACME challenges, because the required privilege depends
+ * on the sender's role. */
 static const struct hm_request_type requests[] = {
     {HM_DNS_REQUEST_ZONES, "list zones", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_CONTENT, "zone content", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_RECORDS, "list records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNS_REQUEST_EXPORT, "export", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_WHY, "explain", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_CHECK_IMPORT, "check import", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_FORGET, "delete zone", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
@@ -288,10 +286,6 @@ static const struct hm_request_type requests[] = {
     {HM_DNS_REQUEST_IMPORT, "import", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_DNS_REQUEST_SERIAL, "set serial", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
     {HM_DNS_REQUEST_COMMIT, "commit zone", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_REQUEST_TRANSFER, "transfer", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_REQUEST_NOTIFY, "notify", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
-    {HM_DNS_REQUEST_KEY, "TSIG key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
-    {HM_DNSSEC_REQUEST, "DNSSEC key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_CHALLENGE, "ACME challenge", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_ANNOUNCED, "shadowed records", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
@@ -300,6 +294,8 @@ static const struct hm_request_type requests[] = {
     {HM_DNS_REQUEST_VHOSTS, "explain virtual hosts", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_SERVED, "check propagation", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {HM_DNS_REQUEST_MISSING_ZONE, "compare zones", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+#define PLUGIN_REQUEST(...) {__VA_ARGS__},
+#include "dns_processor/plugin_rows.def"
     {0},
 };
 

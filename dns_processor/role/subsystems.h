@@ -1,6 +1,6 @@
 /* The parts of the dns role. Each subsystem is one source file with private state, and
- * one row of the table in subsystems.c. struct hm_dns holds the shared state. The module's hooks
- * call the subsystems in table order. */
+ * one row of the table in subsystems.def, or of a plugin. struct hm_dns holds the shared state. The
+ * module's hooks call the subsystems in table order. */
 #pragma once
 
 #include "dns_processor/adapter/record_synthesis.h"
@@ -67,6 +67,9 @@ struct hm_dns_subsystem {
         size_t at;
         size_t size;
     } keeps;
+    /* Validates the files that the section refers to, and adds their errors to `errors`. Runs
+     * without a node, also for `hivemind check-config`. */
+    void (*check)(const struct hm_conf_node *section, struct hm_conf_errors *errors);
     /* Initializes the fields that do not start at zero. The settings are not available yet. */
     void (*init)(struct hm_dns *dns);
     /* Reads the files that the section refers to. Called before `start` and on each reload. If a
@@ -98,6 +101,22 @@ struct hm_dns_subsystem {
      * zones. `zone` is the configured zone's name, even if the image is one of its reverse
      * zones. */
     void (*zone_changed)(struct hm_dns *dns, const char *zone, const struct hm_dns_image *image);
+    /* Adjusts the builder's configs, one for each item of `dns->zones`, before the answer map is
+     * rebuilt. Pointers that the hook stores must stay valid until its next call. */
+    void (*configure_zones)(struct hm_dns *dns, struct hm_dns_zone_config *configs);
+    /* Adds the keys for DS records to the configs of a new builder, which include the zones of
+     * other servers. Allocates from `arena`. */
+    void (*add_ds_keys)(const struct hm_dns *dns, struct hm_dns_zone_config *configs, size_t count,
+                        struct hm_arena *arena);
+    /* Stores the signer of a zone's images in `*out`, or NULL if the zone is unsigned. Returns
+     * false if the zone is signed but this node cannot sign; no image is published then. At most
+     * one subsystem has this hook. */
+    bool (*find_signer)(const struct hm_dns *dns, const char *zone,
+                        const struct hm_dnssec_signer **out);
+    /* For `hivemind dns commit`: `commit_zone` schedules a commit of the subsystem's part of a
+     * zone, and `is_uncommitted` returns true until that part is committed. */
+    void (*commit_zone)(struct hm_dns *dns, const char *zone);
+    bool (*is_uncommitted)(const struct hm_dns *dns, const char *zone);
     void (*status)(struct hm_dns *dns);
     void (*metrics)(struct hm_dns *dns);
     /* Adds the states of the subsystem's transfers to a list (transfer_states.h). */

@@ -2,33 +2,29 @@
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
+#include "dns_processor/plugins.h"
 #include "dns_processor/server/filter_loader.h"
-#include "dns_processor/server/filters.h"
 #include "dns_processor/wire/packet.h"
 
 #include <sys/random.h>
 #include <urcu/urcu-qsbr.h>
 
-static const struct hm_dns_filter *const builtin[] = {
-#define X(name, help) &hm_dns_##name##_filter,
-    HM_DNS_PLUGINS(X)
-#undef X
+/* The filters of the enabled plugins. The last row has no filter. */
+static const struct {
+    const struct hm_dns_filter *filter;
+    bool is_acl;
+} builtin[] = {
+#define PLUGIN_FILTER(name, is_acl) {&hm_dns_##name##_filter, is_acl},
+#include "dns_processor/plugin_rows.def"
+    {0},
 };
 
 static const struct hm_conf_key keys[] = {
-#define X(plugin, text)                  \
-    {.name = #plugin,                    \
-     .type = HM_CONF_MAP,                \
-     .child = &hm_dns_##plugin##_schema, \
-     .one_of = "filter",                 \
-     .required = true,                   \
-     .live = true,                       \
-     .help = text},
-    HM_DNS_PLUGINS(X)
-#undef X
-        {"plugin", HM_CONF_MAP, .child = &hm_dns_filter_loader_schema, .one_of = "filter",
-         .required = true, .live = true,
-         .help = "a filter or backend that is loaded from a shared object"},
+#define PLUGIN_FILTER_KEY(...) {__VA_ARGS__},
+#include "dns_processor/plugin_rows.def"
+    {"plugin", HM_CONF_MAP, .child = &hm_dns_filter_loader_schema, .one_of = "filter",
+     .required = true, .live = true,
+     .help = "a filter or backend that is loaded from a shared object"},
 };
 const struct hm_conf_schema hm_dns_filters_schema = {
     keys, HM_COUNT(keys), "A filter, which processes queries and their responses."};
@@ -40,10 +36,10 @@ static const struct hm_dns_filter *find_filter(const struct hm_conf_node *item,
                                                const struct hm_conf_node **settings,
                                                struct hm_conf_errors *errors)
 {
-    for (size_t i = 0; i < HM_COUNT(builtin); i++) {
-        if (hm_conf_is_set(item, builtin[i]->name)) {
-            *settings = hm_conf_get(item, builtin[i]->name);
-            return builtin[i];
+    for (size_t i = 0; builtin[i].filter; i++) {
+        if (hm_conf_is_set(item, builtin[i].filter->name)) {
+            *settings = hm_conf_get(item, builtin[i].filter->name);
+            return builtin[i].filter;
         }
     }
     const struct hm_dns_filter *filter = NULL;
@@ -127,6 +123,11 @@ void hm_dns_filters_free(struct hm_dns_filters *filters)
     hm_free(filters);
 }
 
+static bool is_acl(const struct hm_dns_filter *filter)
+{
+    return HM_FIND(builtin, HM_COUNT(builtin), row, row->filter == filter && row->is_acl) != NULL;
+}
+
 bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_addr *client,
                           struct hm_bytes name)
 {
@@ -134,7 +135,7 @@ bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_
     bool allowed = true;
     for (size_t i = 0; filters && i < filters->count && allowed; i++) {
         const struct hm_dns_placed_filter *placed = &filters->items[i];
-        allowed = placed->filter != &hm_dns_acl_filter ||
+        allowed = !is_acl(placed->filter) ||
                   placed->filter->query(placed->state, &exchange) == HM_DNS_CONTINUE;
     }
     return allowed;

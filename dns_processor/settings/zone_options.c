@@ -3,16 +3,11 @@
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "dns_processor/answers/tag_filter.h"
-#include "dns_processor/dnssec/key.h"
-#include "dns_processor/dnssec/p256.h"
+#include "dns_processor/plugins.h"
 #include "dns_processor/settings/zone_timers.h"
-#include "modules/dns/secondary/primaries.h"
-#include "modules/dns/transfer/secondaries.h"
-#include "modules/dns/update/update_grants.h"
 
 #include <string.h>
 
-#define DAY_MS   86400000u
 #define NO_ROLES "-"
 
 static const char *const sources_keywords[] = {
@@ -32,6 +27,15 @@ bool hm_dns_sources_read(struct hm_bytes words, enum hm_dns_sources *out)
         }
     }
     return false;
+}
+
+const struct hm_conf_node *hm_dns_primaries_find(const struct hm_conf_node *zone)
+{
+    const struct hm_conf_node *at = hm_conf_first(zone, "sources");
+    while (at && !(at->schema && hm_conf_is_set(at, "secondary"))) {
+        at = at->next;
+    }
+    return at;
 }
 
 static void read_sources(const struct hm_conf_node *zone, struct hm_buf *value,
@@ -65,36 +69,6 @@ static void read_sources(const struct hm_conf_node *zone, struct hm_buf *value,
     }
     if (sources == HM_DNS_SOURCES_CLUSTER_RECORDS) {
         hm_buf_clear(value);
-    }
-}
-
-static void read_dnssec(const struct hm_conf_node *zone, struct hm_buf *value,
-                        struct hm_conf_errors *errors)
-{
-    if (!hm_conf_is_set(zone, "dnssec")) {
-        return;
-    }
-    const struct hm_conf_node *dnssec = hm_conf_get(zone, "dnssec");
-    const char *algorithm = hm_conf_text(dnssec, "algorithm");
-    hm_buf_append_text(value, algorithm);
-    if (hm_dnssec_algorithm_find(hm_bytes_of_text(algorithm)) == HM_DNSSEC_ECDSAP256SHA256 &&
-        !hm_p256_is_there()) {
-        hm_conf_error(errors, &hm_conf_get(dnssec, "algorithm")->origin,
-                      "algorithm: %s requires " HM_P256_LIBRARY
-                      ": install the Debian package libgnutls30 on all DNS nodes",
-                      algorithm);
-    }
-    if (hm_conf_is_set(dnssec, "key_lifetime")) {
-        hm_buf_printf(value, " %llu",
-                      (unsigned long long)hm_conf_duration(dnssec, "key_lifetime") / DAY_MS);
-    }
-    if (strcmp(hm_conf_text(dnssec, "denial"), "compact") == 0) {
-        hm_buf_append_text(value, " compact");
-        if (hm_conf_is_set(zone, "transfer")) {
-            hm_conf_error(errors, &hm_conf_get(dnssec, "denial")->origin,
-                          "denial: secondaries cannot sign, so a zone with `transfer` needs "
-                          "`denial: nsec`");
-        }
     }
 }
 
@@ -143,15 +117,12 @@ const struct hm_dns_option hm_dns_options[] = {
     {.name = HM_DNS_OPTION_SOURCES, .read = read_sources},
     {.name = HM_DNS_OPTION_FILE}, /* written by file_sources.c, not from a setting */
     {.name = HM_DNS_OPTION_SHOW, .read = hm_dns_show_option},
-    {.name = HM_DNS_OPTION_DNSSEC, .read = read_dnssec},
     {.name = HM_DNS_OPTION_SIGNING},
     {.name = HM_DNS_OPTION_SERIAL},
-    {.name = HM_DNS_OPTION_TRANSFER, .read = hm_dns_secondaries_option},
-    {.name = HM_DNS_OPTION_TRANSFER_KEYS, .read = hm_dns_secondaries_more_option},
-    {.name = HM_DNS_OPTION_UPDATE, .read = hm_dns_grants_option},
+#define PLUGIN_OPTION(option, encode) {.name = option, .read = encode},
+#include "dns_processor/plugin_rows.def"
     {.name = HM_DNS_OPTION_SOA, .read = hm_dns_soa_option},
     {.name = HM_DNS_OPTION_HOST_NAMES, .read = read_host_names},
-    {.name = HM_DNS_OPTION_SECONDARY, .read = hm_dns_primaries_option},
     {.name = HM_DNS_OPTION_RECORDS_FROM, .read = read_records_from},
     {0},
 };

@@ -21,7 +21,7 @@ extern const struct hm_dns_option hm_dns_options[]; /* ends with a row without a
 
 /* "dnssec": the zone is signed. The value has the algorithm, the maximum age of a key in days, and
  * "compact", separated by spaces.
- * "signing": the state of its keys (dnssec/rollover_stages.h). */
+ * "signing": the state of its keys (modules/dns/dnssec/rollover_stages.h). */
 #define HM_DNS_OPTION_SIGNING "signing"
 
 /* "sources": words such as "records cluster". */
@@ -32,6 +32,8 @@ bool hm_dns_sources_read(struct hm_bytes words, enum hm_dns_sources *out);
 /* "secondary": the primary servers of the zone (primaries.h); the option `sources` is "secondary"
  * then. */
 #define HM_DNS_OPTION_SECONDARY "secondary"
+/* Returns the `secondary` source in a zone's configuration, or NULL if there is none. */
+const struct hm_conf_node *hm_dns_primaries_find(const struct hm_conf_node *zone);
 
 /* "records_from": the roles whose records the zone serves (<hivemind/dns_records.h>), in order of
  * precedence and separated by spaces; "-" for none. */
@@ -54,10 +56,6 @@ struct hm_dns_record_roles hm_dns_record_roles_read(struct hm_bytes value);
 #define HM_DNS_OPTION_FILE "file"
 /* "serial": base of the zone's serial (serials.c). */
 #define HM_DNS_OPTION_SERIAL "serial"
-/* "transfer": who may transfer the zone (secondaries.h). */
-#define HM_DNS_OPTION_TRANSFER "transfer"
-/* "transfer_keys": the TSIG keys of "transfer" after the first. */
-#define HM_DNS_OPTION_TRANSFER_KEYS "transfer_keys"
 
 /* Returns the option with this name, or NULL if it is unknown. */
 const struct hm_dns_option *hm_dns_option_find(struct hm_bytes name);

@@ -6,14 +6,12 @@
 #include "core/conf/error_list.h"
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/answers/tag_filter.h"
+#include "dns_processor/plugins.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_timers.h"
-#include "modules/dns/secondary/primaries.h"
-#include "modules/dns/transfer/secondaries.h"
-#include "modules/dns/update/update_grants.h"
 
 #include <string.h>
 
@@ -31,10 +29,8 @@ static const char *const compat_keywords[] = {"consul", NULL};
 
 static const char *const source_keywords[] = {"cluster", "records", NULL};
 static const struct hm_conf_key source_keys[] = {
-    {"file", HM_CONF_PATH, .absent = "none",
-     .help = "a zone file (master file), read at startup and on reload"},
-    {"secondary", HM_CONF_MAP, .child = &hm_dns_primaries_schema, .absent = "none",
-     .help = "transfer the whole zone from a primary server"},
+#define PLUGIN_SOURCE_KEY(...) {__VA_ARGS__},
+#include "dns_processor/plugin_rows.def"
 };
 static const struct hm_conf_schema source_schema = {
     .keys = source_keys,
@@ -44,24 +40,6 @@ static const struct hm_conf_schema source_schema = {
         "zone file of up to 4 MiB, which is committed with the zone's other settings. `{secondary: "
         "{from: [10.0.0.1]}}` transfers the zone from a primary, and must be the only source.",
 };
-
-static const char *const algorithm_keywords[] = {"ed25519", "ecdsap256sha256", NULL};
-static const char *const denial_keywords[] = {"nsec", "compact", NULL};
-static const struct hm_conf_key dnssec_keys[] = {
-    {"algorithm", HM_CONF_CHOICE, .choices = algorithm_keywords, .fallback = "ed25519",
-     .help = "signing algorithm. Use `ecdsap256sha256`, which requires GnuTLS, if your registrar "
-             "or resolvers do not support Ed25519"},
-    {"denial", HM_CONF_CHOICE, .choices = denial_keywords, .fallback = "nsec",
-     .help = "how to prove that a name does not exist. `nsec` lets anyone enumerate the zone. "
-             "`compact` prevents that by signing each negative answer, which uses more CPU time "
-             "and cannot be combined with `transfer`"},
-    {"key_lifetime", HM_CONF_DURATION, .min = 30ll * 86400 * 1000, .max = 3650ll * 86400 * 1000,
-     .absent = "the key is replaced only by `hivemind dns rollover`",
-     .help = "key age at which a rollover starts automatically; you must still add the new DS "
-             "record to the parent zone"},
-};
-static const struct hm_conf_schema dnssec_schema = {dnssec_keys, HM_COUNT(dnssec_keys),
-                                                    "DNSSEC signing of the zone."};
 
 static const struct hm_conf_key zone_keys[] = {
     {"name", HM_CONF_TEXT, /* not limited to host names: _msdcs.corp.example is valid */
@@ -99,13 +77,8 @@ static const struct hm_conf_key zone_keys[] = {
     {"records_from", HM_CONF_LABEL, HM_CONF_LIST, .absent = HM_DNS_FEDERATION_ROLE,
      .help = "roles that may override the addresses of any name in the zone, in order of "
              "precedence; `[]` allows no role"},
-    {"dnssec", HM_CONF_MAP, .child = &dnssec_schema, .absent = "the zone is not signed",
-     .help = "set to `{}` to sign the zone with DNSSEC; `hivemind dns ds` prints the DS record for "
-             "the parent zone"},
-    {"transfer", HM_CONF_MAP, .child = &hm_dns_transfer_schema, .absent = "none",
-     .help = "secondaries that may transfer the zone with AXFR and IXFR"},
-    {"update", HM_CONF_MAP, HM_CONF_LIST, .child = &hm_dns_update_schema, .absent = "none",
-     .help = "which keys may change which records with dynamic updates (RFC 2136)"},
+#define PLUGIN_ZONE_KEY(...) {__VA_ARGS__},
+#include "dns_processor/plugin_rows.def"
     {"compat", HM_CONF_CHOICE, .choices = compat_keywords, .absent = "no Consul names",
      .help = "also serve Consul-style names, such as `web.service.consul`; takes effect when all "
              "DNS servers of the zone have this setting"},

@@ -7,6 +7,7 @@
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"
 #include "core/state/authorization.h"
+#include "modules/dns/enabled_plugins.h"
 
 #include <hivemind/sites.h>
 
@@ -91,6 +92,7 @@ static void write_dns(const struct hm_setup_plan *plan, struct hm_buf *out)
     for (size_t i = 0; i < plan->zone_count; i++) {
         put_value(out, HM_CONF_YAML, "    - name: ", plan->zones[i], "\n");
     }
+#ifdef HM_DNS_WITH_RRL
     hm_buf_append_text(out, "  # Response rate limiting mitigates DNS amplification attacks. Add "
                             "your networks to `exempt`.\n"
                             "  filters:\n"
@@ -99,6 +101,7 @@ static void write_dns(const struct hm_setup_plan *plan, struct hm_buf *out)
                             "        exempt: [127.0.0.0/8, 10.0.0.0/8, 172.16.0.0/12, "
                             "192.168.0.0/16, 169.254.0.0/16, 100.64.0.0/10,\n"
                             "                 \"::1/128\", \"fc00::/7\", \"fe80::/10\"]\n");
+#endif
 }
 
 static void write_services(const struct hm_setup_plan *plan, struct hm_buf *out)

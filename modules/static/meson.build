@@ -1,14 +1,14 @@
 # The static program for ./build.sh tarball, which needs no library of the system that it runs on.
 static_modules = static_library('hm_static_modules', 'modules.c', 'no_tls.c',
   include_directories: [root, public_headers], build_by_default: false)
-static_libraries = [problems_lib, dns_filters_lib, dns_lib, machine_lib, io_lib, node_lib, names_lib, show_lib, state_lib, log_lib,
-  engine_lib, conf_lib, wire_lib, base_lib]
+static_libraries = [problems_lib, dns_lib, machine_lib, io_lib, node_lib, names_lib, show_lib, state_lib, log_lib,
+  engine_lib, conf_lib, wire_lib, base_lib] + dns_plugin_libs
 foreach name, archive : module_libs
   static_libraries += archive
 endforeach
 # The exports of a module are weak references (see modules.h), which pull nothing out of an archive. The objects of
 # the dns role are therefore linked directly, and modules_static_link_args names the exports of the other modules.
-dns_objects = [dns_so.extract_all_objects(recursive: false), dns_role_lib.extract_all_objects(recursive: false)]
+dns_objects = dns_role_lib.extract_all_objects(recursive: false)
 # ld warns of every function of libc that may load a shared object. modules.c prevents that, but the warnings
 # stay: --no-warnings would hide undefined functions, too.
 static_hivemind = custom_target('hivemind-static', output: 'hivemind-static',

@@ -1,8 +1,8 @@
 # Benchmark programs. No test runs them, but they are built so that they keep compiling.
 benches = [
-  executable('dns_hotpath', 'dns_hotpath.c', 'dns_services.c', dependencies: [dns_filters]),
-  executable('dns_serve', 'dns_serve.c', 'dns_services.c', dependencies: [dns_filters, io]),
-  executable('dns_load', 'dns_load.c', 'dns_services.c', dependencies: [dns_filters]),
+  executable('dns_hotpath', 'dns_hotpath.c', 'dns_services.c', dependencies: [dns]),
+  executable('dns_serve', 'dns_serve.c', 'dns_services.c', dependencies: [dns, io]),
+  executable('dns_load', 'dns_load.c', 'dns_services.c', dependencies: [dns]),
   executable('dns_echo', 'dns_echo.c'),
   executable('raft_cost', 'raft_cost.c', dependencies: [engine]),
   executable('handshake_cost', 'handshake_cost.c', dependencies: [io]),

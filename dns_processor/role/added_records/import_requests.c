@@ -1,5 +1,6 @@
 /* Changes many names in one write, for `hivemind dns import`. The write fails if one of the names
- * has changed since the command read it. */
+ * has changed since the command read it. `hivemind dns list` uses the dry run, so this file is not
+ * a part of the plugin `import`. */
 
 #include "dns_processor/records/record_validation.h"
 #include "dns_processor/role/added_records/record_rules.h"

@@ -12,7 +12,6 @@
 #include "dns_processor/role/zone_images/zone_history.h"
 #include "dns_processor/role/zone_images/zone_image_builder.h"
 #include "dns_processor/settings/zone_settings.h"
-#include "modules/dns/dnssec/signing_keys.h"
 
 #include <hivemind/system.h>
 
@@ -291,6 +290,19 @@ static void publish_zone(struct hm_dns *dns, struct hm_dns_committed_zone *zone,
     }
 }
 
+/* Calls the hook `find_signer`. Without that hook, all zones are unsigned. */
+static bool find_signer(const struct hm_dns *dns, const char *zone,
+                        const struct hm_dnssec_signer **out)
+{
+    for (size_t i = 0; hm_dns_subsystems[i]; i++) {
+        if (hm_dns_subsystems[i]->find_signer) {
+            return hm_dns_subsystems[i]->find_signer(dns, zone, out);
+        }
+    }
+    *out = NULL;
+    return true;
+}
+
 /* Publishes the zones at the end of an event. A zone is deferred if it is incomplete, if its
  * keys are missing, or if the publisher's queue is full. */
 static void publish_zones(struct hm_dns *dns)
@@ -301,7 +313,7 @@ static void publish_zones(struct hm_dns *dns)
     for (size_t i = 0; i < committed->zone_count; i++) {
         struct hm_dns_committed_zone *zone = committed->zones[i];
         const struct hm_dnssec_signer *signer;
-        bool has_keys = hm_dns_signing_find(dns, zone->name, &signer);
+        bool has_keys = find_signer(dns, zone->name, &signer);
         zone->waits =
             has_keys && (!zone->is_whole || !has_room || waits_for_answers(dns, zone, signer));
         if (has_keys && !zone->waits) {

@@ -5,7 +5,13 @@
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
-#include "modules/dns/file/file_sources.h"
+
+static bool is_committed(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
+{
+    bool is_pending = zone->agreement != HM_DNS_ZONE_AGREED;
+    HM_DNS_OFFER_TO_SUBSYSTEMS(is_pending, is_uncommitted, dns, zone->name)
+    return !is_pending;
+}
 
 /* Replies once this node's settings for the zone are committed. */
 static bool reply_when_committed(struct hm_dns *dns, const struct hm_role_request *request,
@@ -17,8 +23,7 @@ static bool reply_when_committed(struct hm_dns *dns, const struct hm_role_reques
     if (!zone) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "the zone was removed from the configuration by a reload");
-    } else if (zone->agreement == HM_DNS_ZONE_AGREED &&
-               hm_dns_file_sources_agree(dns->file_sources, zone->name)) {
+    } else if (is_committed(dns, zone)) {
         hm_module_reply(dns->ctx, request->token, &(struct hm_reply){.index = zone->index});
     } else if (hm_module_now(dns->ctx) >= until) {
         hm_dns_reply(dns, request->token, HM_NO_QUORUM,
@@ -69,7 +74,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         zone->edits.whole = true;
         zone->write_at = 0;
         dns->zones.write_at = 0;
-        hm_dns_file_sources_commit(dns->file_sources, zone->name);
+        HM_DNS_CALL_SUBSYSTEMS(commit_zone, dns, zone->name)
         hm_dns_reply_when_able(dns, request, hm_dns_reply_until(dns, request, ask.timeout_ms),
                                reply_when_committed);
     }

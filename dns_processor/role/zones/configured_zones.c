@@ -507,6 +507,16 @@ struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, stru
     return configs;
 }
 
+void hm_dns_zone_config_set_secondary(struct hm_dns_zone_config *config,
+                                      const struct hm_dns_image *image)
+{
+    config->sources = HM_DNS_SOURCES_RECORDS;
+    config->pending = true;
+    config->copied = true;
+    config->signer = NULL;
+    config->image = image;
+}
+
 /* ---- writes ---- */
 
 bool hm_dns_zone_loses_copy(const struct hm_dns_configured_zone *zone,

@@ -107,6 +107,10 @@ bool hm_dns_zone_has_reverse(const struct hm_zone_settings *settings,
 struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, struct hm_arena *arena);
 /* Returns the builder config of one zone. Call after hm_dns_zones_configs. */
 struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_configured_zone *zone);
+/* Configures a secondary zone, which answers from `image`, or with SERVFAIL if `image` is NULL. The
+ * config borrows the image. */
+void hm_dns_zone_config_set_secondary(struct hm_dns_zone_config *config,
+                                      const struct hm_dns_image *image);
 /* Builds, in `arena`, the next write of settings for new or reloaded zones, and sets their
  * `in_write`. The write also records that this node (`self`) serves them. Returns false if
  * nothing is due. Sets `write_at` to the time of the next call, or to HM_NEVER if a call is

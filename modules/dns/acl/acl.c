@@ -1,6 +1,6 @@
 /* Filter `acl`: answers only clients with permitted addresses. */
 #include "core/base/memory.h"
-#include "dns_processor/server/filters.h"
+#include "dns_processor/plugins.h"
 #include "dns_processor/settings/prefixes.h"
 #include "dns_processor/wire/name.h"
 

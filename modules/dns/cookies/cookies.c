@@ -2,7 +2,7 @@
  * Uses the format of RFC 9018 with a secret derived from the cluster key, so every DNS node
  * accepts the cookies of the others. */
 #include "core/base/hash.h"
-#include "dns_processor/server/filters.h"
+#include "dns_processor/plugins.h"
 
 #include <arpa/nameser.h>
 #include <endian.h>

@@ -5,6 +5,7 @@
 #include "dns_processor/records/ldns_records.h"
 #include "dns_processor/wire/packet.h"
 #include "modules/dns/dnssec/rollover_stages.h"
+#include "modules/dns/dnssec/signing_key_file.h"
 
 #include <arpa/nameser.h>
 #include <resolv.h>

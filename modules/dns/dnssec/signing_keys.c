@@ -1,11 +1,12 @@
-#include "modules/dns/dnssec/signing_keys.h"
-
+/* DNSSEC: creates, renews and replaces the keys of signed zones, in the steps of
+ * rollover_stages.h, which are committed. */
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "modules/common/clock_check.h"
 
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/dnssec/p256.h"
+#include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
 #include "modules/dns/dnssec/rollover_stages.h"
 #include "modules/dns/keystore/sealed_keys.h"
@@ -154,7 +155,10 @@ static void wipe_signers(struct hm_dns_signing_keys *signing)
     signing->signers = NULL;
 }
 
-void hm_dns_signing_configure(struct hm_dns *dns, struct hm_dns_zone_config *configs)
+/* Sets the signers in the configs of this node's zones. They are valid until the next call. A
+ * zone whose keys this node cannot read yet becomes pending, because resolvers would reject
+ * unsigned answers as bogus. */
+static void configure_signers(struct hm_dns *dns, struct hm_dns_zone_config *configs)
 {
     struct hm_dns_signing_keys *signing = dns->signing_keys;
     wipe_signers(signing);
@@ -178,8 +182,8 @@ void hm_dns_signing_configure(struct hm_dns *dns, struct hm_dns_zone_config *con
     }
 }
 
-void hm_dns_signing_delegate(const struct hm_dns *dns, struct hm_dns_zone_config *configs,
-                             size_t count, struct hm_arena *arena)
+static void add_ds_keys(const struct hm_dns *dns, struct hm_dns_zone_config *configs, size_t count,
+                        struct hm_arena *arena)
 {
     for (size_t i = 0; i < count; i++) {
         const char *zone = configs[i].owner ? configs[i].owner : configs[i].name;
@@ -192,8 +196,8 @@ void hm_dns_signing_delegate(const struct hm_dns *dns, struct hm_dns_zone_config
     }
 }
 
-bool hm_dns_signing_find(const struct hm_dns *dns, const char *zone,
-                         const struct hm_dnssec_signer **out)
+static bool find_signer(const struct hm_dns *dns, const char *zone,
+                        const struct hm_dnssec_signer **out)
 {
     struct hm_dnssec_state state;
     const struct hm_dns_configured_zone *configured =
@@ -357,7 +361,7 @@ static void renew_without_secret(struct hm_dns *dns, const char *zone,
                                  struct hm_dnssec_state *state, uint32_t now)
 {
     const struct hm_dnssec_signer *signer;
-    if (hm_dns_keys_lost(dns) && hm_dns_signing_find(dns, zone, &signer) && signer &&
+    if (hm_dns_keys_lost(dns) && find_signer(dns, zone, &signer) && signer &&
         hm_dnssec_renew(state, now)) {
         write_state(dns, zone, state, NULL, (struct hm_bytes){0});
     }
@@ -753,7 +757,7 @@ static void report_status_fields(struct hm_dns *dns)
                 "the current rollover is complete; hivemind dns rollover %s",
                 zone);
         }
-        if (hm_dns_keys_lost(dns) && hm_dns_signing_find(dns, zone, &signer) &&
+        if (hm_dns_keys_lost(dns) && find_signer(dns, zone, &signer) &&
             (!known || (state.stage == HM_DNSSEC_STEADY && is_exposed(dns, zone, &state)))) {
             snprintf(key, sizeof key, "failing key %s", zone);
             hm_module_status_field(
@@ -769,10 +773,10 @@ static void report_status_fields(struct hm_dns *dns)
                 dns->ctx, key,
                 "no: the key requires " HM_P256_LIBRARY
                 ". Install it (Debian package libgnutls30) and restart this node");
-        } else if (!hm_dns_signing_find(dns, zone, &signer) && hm_dns_keys_are_sought(dns)) {
+        } else if (!find_signer(dns, zone, &signer) && hm_dns_keys_are_sought(dns)) {
             hm_module_status_field(
                 dns->ctx, key, "not yet: requesting the decryption key from the other DNS servers");
-        } else if (!hm_dns_signing_find(dns, zone, &signer)) {
+        } else if (!find_signer(dns, zone, &signer)) {
             hm_module_status_field(
                 dns->ctx, key, "no: this node cannot read the zone's keys and returns SERVFAIL");
             snprintf(key, sizeof key, "failing zone %s", zone);
@@ -836,6 +840,9 @@ const struct hm_dns_subsystem hm_dns_subsystem_signing_keys = {
     .written = on_written,
     .tick = write_what_is_due,
     .deadline = signing_deadline,
+    .configure_zones = configure_signers,
+    .add_ds_keys = add_ds_keys,
+    .find_signer = find_signer,
     .status = report_status_fields,
     .fini = end_signing,
 };

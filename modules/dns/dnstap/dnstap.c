@@ -4,7 +4,7 @@
 #include "core/base/bytes.h"
 #include "core/base/memory.h"
 #include "core/base/release.h"
-#include "dns_processor/server/filters.h"
+#include "dns_processor/plugins.h"
 #include "modules/dns/dnstap/frame_stream.h"
 
 #include <errno.h>

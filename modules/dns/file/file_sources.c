@@ -1,8 +1,9 @@
-/* Commits zone files. The last write of a new version points the `file` option to that version
+/* Zone files as a source of records (`sources: [{file: ..}]`). Files are read at the start and by a
+ * reload, and their content is committed, so that all DNS servers answer alike.
+ *
+ * The last write of a new version points the `file` option to that version
  * and removes the old blocks. Blocks that do not fit into that write are written earlier, and
  * have no effect until then. */
-#include "modules/dns/file/file_sources.h"
-
 #include "core/base/hash.h"
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
@@ -10,6 +11,7 @@
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"
+#include "modules/dns/file/zone_file_parser.h"
 
 #include <string.h>
 
@@ -174,7 +176,7 @@ static struct hm_dns_file_sources *read_sources(const struct hm_conf_node *secti
     return sources;
 }
 
-void hm_dns_file_sources_check(const struct hm_conf_node *section, struct hm_conf_errors *errors)
+static void check_files(const struct hm_conf_node *section, struct hm_conf_errors *errors)
 {
     free_sources(read_sources(section, !hm_conf_is_starting(errors), errors));
 }
@@ -487,8 +489,10 @@ static void note_new_zones(struct hm_dns *dns)
     }
 }
 
-void hm_dns_file_sources_commit(struct hm_dns_file_sources *sources, const char *zone)
+/* Schedules a commit of the zone file's content, or of its removal if the zone has no file. */
+static void commit_zone(struct hm_dns *dns, const char *zone)
 {
+    struct hm_dns_file_sources *sources = dns->file_sources;
     struct source *source = find_source(sources, zone);
     if (source) {
         source->commits = true;
@@ -496,10 +500,11 @@ void hm_dns_file_sources_commit(struct hm_dns_file_sources *sources, const char 
     }
 }
 
-bool hm_dns_file_sources_agree(const struct hm_dns_file_sources *sources, const char *zone)
+/* Returns false if the committed content matches the file, or if the file cannot be read. */
+static bool is_uncommitted(const struct hm_dns *dns, const char *zone)
 {
-    const struct source *source = find_source(sources, zone);
-    return !source || (!source->is_unread && (source->agreed || source->broken));
+    const struct source *source = find_source(dns->file_sources, zone);
+    return source && (source->is_unread || (!source->agreed && !source->broken));
 }
 
 static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
@@ -566,12 +571,15 @@ static void end_sources(struct hm_dns *dns)
 }
 
 const struct hm_dns_subsystem hm_dns_subsystem_file_sources = {
+    .check = check_files,
     .configure = configure_sources,
     .configured = note_new_zones,
     .changed = on_change,
     .written = on_written,
     .tick = go_on,
     .deadline = look_deadline,
+    .commit_zone = commit_zone,
+    .is_uncommitted = is_uncommitted,
     .status = report_status,
     .fini = end_sources,
 };

@@ -2,6 +2,7 @@
  * (export_requests.c), which are formatted here. */
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/records/record_printer.h"
+#include "dns_processor/wire/packet.h"
 #include "dns_processor/wire/record_types.h"
 
 #include <hivemind/codec.h>

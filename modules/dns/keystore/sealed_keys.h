@@ -8,10 +8,11 @@
  * are lost, so are the keys. */
 #pragma once
 
+#include "dns_processor/role/plugin_scopes.h"
+
 #include <hivemind/base.h>
 #include <hivemind/module.h>
 
-#define HM_DNS_SCOPE_KEYS      "dns.secrets"
 #define HM_DNS_KEY_KIND_TSIG   "tsig"
 #define HM_DNS_KEY_KIND_DNSSEC "dnssec"
 #define HM_DNS_KEY_BYTES_MAX   4096u /* limit for the size of a key */

@@ -1,7 +1,7 @@
 /* Filter `log`: logs every query or a random sample. Each worker thread writes to a separate
  * ring buffer, which the node's thread drains. */
 #include "core/base/memory.h"
-#include "dns_processor/server/filters.h"
+#include "dns_processor/plugins.h"
 #include "dns_processor/wire/counters.h"
 #include "dns_processor/wire/record_types.h"
 

@@ -1,8 +1,9 @@
 /* Filter `near`: answers with the addresses of the data center nearest to the client. The dc
  * role publishes them under a separate name: _sto.shop.example for shop.example in data center
  * sto. */
+#include "modules/dns/near/near.h"
 #include "core/base/memory.h"
-#include "dns_processor/server/filters.h"
+#include "dns_processor/plugins.h"
 #include "dns_processor/settings/prefixes.h"
 
 static const struct hm_conf_key keys[] = {

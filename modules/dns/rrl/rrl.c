@@ -5,7 +5,7 @@
  * amplification. */
 #include "core/base/hash.h"
 #include "core/base/memory.h"
-#include "dns_processor/server/filters.h"
+#include "dns_processor/plugins.h"
 #include "dns_processor/settings/prefixes.h"
 
 #include <arpa/nameser.h>

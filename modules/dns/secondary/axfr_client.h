@@ -3,9 +3,9 @@
  * no clock. */
 #pragma once
 
+#include "dns_processor/records/zone_content.h"
 #include "dns_processor/wire/packet.h"
 #include "dns_processor/wire/tsig.h"
-#include "modules/dns/file/zone_file_parser.h"
 
 #define HM_DNS_SOA_BYTES_MAX (2u * HM_DNS_NAME_MAX + HM_DNS_SOA_NUMBERS_SIZE)
 #define HM_DNS_AXFR_QUERY_MAX                                                                  \

@@ -1,5 +1,6 @@
 #include "modules/dns/secondary/primaries.h"
 
+#include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/packet.h"
 
 #include <hivemind/codec.h>
@@ -15,15 +16,6 @@ const struct hm_conf_schema hm_dns_primaries_schema = {
     keys, HM_COUNT(keys),
     "Makes the zone a secondary zone. Each DNS server that serves the zone transfers it from a "
     "primary with AXFR and IXFR."};
-
-const struct hm_conf_node *hm_dns_primaries_find(const struct hm_conf_node *zone)
-{
-    const struct hm_conf_node *at = hm_conf_first(zone, "sources");
-    while (at && !(at->schema && hm_conf_is_set(at, "secondary"))) {
-        at = at->next;
-    }
-    return at;
-}
 
 /* Refuses settings that do not apply to secondary zones, because the primary server decides
  * them. */

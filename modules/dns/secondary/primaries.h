@@ -16,9 +16,6 @@ struct hm_dns_primaries {
     struct hm_dns_name key; /* TSIG key; size 0: messages are not signed */
 };
 
-/* Returns the `secondary` source in a zone's configuration, or NULL if there is none. */
-const struct hm_conf_node *hm_dns_primaries_find(const struct hm_conf_node *zone);
-
 /* Validates and encodes the `secondary` source. Callback for hm_dns_options.read. */
 void hm_dns_primaries_option(const struct hm_conf_node *zone, struct hm_buf *value,
                              struct hm_conf_errors *errors);

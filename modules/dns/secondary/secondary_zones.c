@@ -319,20 +319,17 @@ static void follow_settings(struct hm_dns *dns)
     }
 }
 
-void hm_dns_secondary_configure(struct hm_dns *dns, struct hm_dns_zone_config *configs)
+/* Sets the images in the configs of secondary zones. They are valid until the next call. */
+static void configure_zones(struct hm_dns *dns, struct hm_dns_zone_config *configs)
 {
-    if (!dns->secondary_zones || !dns->secondary_zones->is_started) {
+    if (!dns->secondary_zones->is_started) {
         return; /* the settings are not known yet */
     }
     follow_settings(dns);
     for (size_t i = 0; i < dns->zones.count; i++) {
         const struct zone *zone = find_zone(dns, dns->zones.items[i].name);
         if (zone || dns->zones.items[i].sources == HM_DNS_SOURCES_SECONDARY) {
-            configs[i].sources = HM_DNS_SOURCES_RECORDS;
-            configs[i].pending = true;
-            configs[i].copied = true;
-            configs[i].signer = NULL;
-            configs[i].image = zone ? served_image(zone) : NULL;
+            hm_dns_zone_config_set_secondary(&configs[i], zone ? served_image(zone) : NULL);
         }
     }
 }
@@ -852,6 +849,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_secondary_zones = {
     .requested = handle_request,
     .tick = look_at_zones,
     .deadline = zones_deadline,
+    .configure_zones = configure_zones,
     .metrics = report_metrics,
     .transfers = report_transfers,
     .fini = end_all,

@@ -4,8 +4,6 @@
 
 #include "dns_processor/role/subsystems.h"
 
-/* Sets the images in the configs of secondary zones. They are valid until the next call. */
-void hm_dns_secondary_configure(struct hm_dns *dns, struct hm_dns_zone_config *configs);
 /* Returns the last version of a secondary zone, even if it has expired, or NULL. The caller owns
  * one reference. */
 struct hm_dns_image *hm_dns_secondary_last(const struct hm_dns *dns,

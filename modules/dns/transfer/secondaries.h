@@ -5,6 +5,11 @@
 #include "dns_processor/settings/prefixes.h"
 #include "dns_processor/wire/name.h"
 
+/* The committed options (zone_options.h). "transfer": who may transfer the zone. */
+#define HM_DNS_OPTION_TRANSFER "transfer"
+/* "transfer_keys": the TSIG keys of "transfer" after the first. */
+#define HM_DNS_OPTION_TRANSFER_KEYS "transfer_keys"
+
 extern const struct hm_conf_schema hm_dns_transfer_schema;
 
 /* If both addresses and keys are configured, a client must match both. */

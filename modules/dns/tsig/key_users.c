@@ -4,9 +4,6 @@
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
 #include "modules/dns/keystore/sealed_keys.h"
-#include "modules/dns/secondary/primaries.h"
-#include "modules/dns/transfer/secondaries.h"
-#include "modules/dns/update/update_grants.h"
 
 #include <string.h>
 
@@ -16,39 +13,28 @@ struct hm_dns_key_users {
 
 /* ---- finding the references ---- */
 
-static void report_updaters(struct hm_bytes value, struct hm_dns_key_user *user,
-                            void (*take)(void *, const struct hm_dns_key_user *), void *context)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_dns_grants grants = {0};
-    bool good = hm_dns_grants_read(value, &arena, &grants);
-    for (uint32_t i = 0; good && i < grants.count; i++) {
-        struct hm_dns_grants before = {grants.items, i};
-        if (!hm_dns_grants_know(&before, &grants.items[i].key)) {
-            hm_dns_name_format(&grants.items[i].key, user->key);
-            take(context, user);
-        }
-    }
-}
+/* The options that refer to keys. The last row has no name. */
+static const struct {
+    const char *name;
+    hm_dns_key_lister *list_keys;
+} options[] = {
+#define PLUGIN_KEY_USER(name, list) {name, list},
+#include "dns_processor/plugin_rows.def"
+    {0},
+};
 
-/* Passes a key to `take`, unless `key` is empty because the setting has no key. */
-static void visit_key(const struct hm_dns_name *key, struct hm_dns_key_user *user,
-                      void (*take)(void *, const struct hm_dns_key_user *), void *context)
+struct hm_dns_key_visitor {
+    struct hm_dns_key_user user;
+    void (*take)(void *context, const struct hm_dns_key_user *user);
+    void *context;
+};
+
+void hm_dns_key_visit(struct hm_dns_key_visitor *visitor, const struct hm_dns_name *key)
 {
     if (key->size) {
-        hm_dns_name_format(key, user->key);
-        take(context, user);
+        hm_dns_name_format(key, visitor->user.key);
+        visitor->take(visitor->context, &visitor->user);
     }
-}
-
-/* Returns the additional keys of the `transfer` option with this record key. */
-static struct hm_bytes more_keys(const struct hm_records *records, struct hm_bytes transfer)
-{
-    HM_LOCAL(hm_buf, key);
-    hm_buf_printf(&key, "%.*s_keys", HM_TEXT(transfer));
-    const struct hm_module_record *more =
-        hm_dns_record_find(records, HM_DNS_SCOPE_OPTIONS, hm_buf_view(&key));
-    return more ? more->value : (struct hm_bytes){0};
 }
 
 void hm_dns_key_users(const struct hm_records *records,
@@ -56,26 +42,18 @@ void hm_dns_key_users(const struct hm_records *records,
                       void *context)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_OPTIONS, NULL);
-    const struct hm_module_record *at;
-    while ((at = hm_dns_walk_next(&walk, NULL))) {
-        struct hm_bytes option = hm_dns_key_tail(at->key);
-        struct hm_dns_key_user user = {.zone = hm_dns_key_zone(at->key)};
-        struct hm_dns_secondaries secondaries;
-        struct hm_dns_primaries primaries;
-        if (hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_UPDATE))) {
-            user.setting = HM_DNS_OPTION_UPDATE;
-            report_updaters(at->value, &user, take, context);
-        } else if (hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_TRANSFER)) &&
-                   hm_dns_secondaries_read(at->value, more_keys(records, at->key), &secondaries)) {
-            user.setting = HM_DNS_OPTION_TRANSFER;
-            for (size_t j = 0; j < secondaries.key_count; j++) {
-                visit_key(&secondaries.keys[j], &user, take, context);
+    const struct hm_module_record *option;
+    while ((option = hm_dns_walk_next(&walk, NULL))) {
+        struct hm_bytes name = hm_dns_key_tail(option->key);
+        for (size_t i = 0; options[i].name; i++) {
+            if (hm_bytes_equal(name, hm_bytes_of_text(options[i].name))) {
+                struct hm_dns_key_visitor visitor = {
+                    .user = {.zone = hm_dns_key_zone(option->key), .setting = options[i].name},
+                    .take = take,
+                    .context = context,
+                };
+                options[i].list_keys(records, option, &visitor);
             }
-            hm_dns_secondaries_fini(&secondaries);
-        } else if (hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_SECONDARY)) &&
-                   hm_dns_primaries_read(at->value, &primaries)) {
-            user.setting = HM_DNS_OPTION_SECONDARY;
-            visit_key(&primaries.key, &user, take, context);
         }
     }
 }

@@ -3,13 +3,12 @@
  * and over any transport. */
 #pragma once
 
+#include "dns_processor/role/plugin_scopes.h"
 #include "dns_processor/wire/packet.h"
 #include "dns_processor/wire/tsig.h"
 
 #include <hivemind/base.h>
 #include <hivemind/module.h>
-
-#define HM_DNS_SCOPE_UPDATES "dns.zone_updates"
 
 /* Limits per write: distinct signing times (in seconds), conditions and changes for them, and
  * updates. */

@@ -7,7 +7,7 @@ import cluster as system
 from cluster import Cluster, free_ports, until
 from dnsquery import A, NOERROR, ask
 from test_hostile import resident_kib
-from test_transfer import transferred
+from dns_transfer_client import transferred
 
 NS, DNSKEY = 2, 48
 ZONE = "corp.example"

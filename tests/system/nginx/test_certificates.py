@@ -17,7 +17,8 @@ import cluster as system
 from cluster import BUILD, Cluster, free_ports, until
 from paths import ROOT
 from rights import skip
-from test_dns_updates import ZONE, Updated
+from dns_key_cluster import ZONE
+from dns_update_cluster import Updated
 
 SCRIPT = ROOT / "ngx_hivemind/https/order_certificate.sh"
 RECIPE = ROOT / "docs/how-to/dns-challenge.md"

@@ -10,7 +10,7 @@ import tempfile
 from cluster import free_ports, hivemind, main, until
 from rights import needs
 from secure import Secure, done, refused, roles_of, set_roles
-from test_dnssec import CLOCK_LIBRARY, ZONE, check, dig, unbound
+from dns_validator import CLOCK_LIBRARY, ZONE, check, dig, unbound
 from test_modules import build_forger
 
 

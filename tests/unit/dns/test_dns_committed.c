@@ -51,7 +51,6 @@ const struct hm_dns_subsystem *const hm_dns_subsystems[] = {
     &hm_dns_subsystem_replies,
     &hm_dns_subsystem_serials,
     &hm_dns_subsystem_listen_addresses,
-    &hm_dns_subsystem_signing_keys,
     &hm_dns_subsystem_zone_requests,
     &needing,
     NULL,

@@ -661,34 +661,6 @@ TEST(test_what_is_committed_is_served)
     stop(&running);
 }
 
-/* Removing the zone file that another node committed does not commit this node's file. */
-TEST(test_a_file_creates_its_zone_once)
-{
-    struct running running = {0};
-    char zones[128], path[] = "/tmp/hm-zone-XXXXXX";
-    int fd = mkstemp(path);
-    assert_int_equal(write(fd, "a 1h A 10.0.0.1\n", 16), 16);
-    assert_int_equal(close(fd), 0);
-    set_catalog();
-    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
-    complete(&running);
-    snprintf(zones, sizeof zones, "zones: [{name: a.internal, sources: [{file: %s}]}]\n", path);
-    reload(&running, zones);
-    const struct hm_dns_configured_zone *zone =
-        &((struct hm_dns *)running.ctx.state)->zones.items[0];
-    assert_true(zone->awaits_first_commit);
-    put_zone(&running, "a.internal", 5, NULL);
-    put_record(&running, HM_DNS_SCOPE_OPTIONS, "a.internal file",
-               hm_bytes_of_text("0123456789abcdef last"));
-    for (int i = 0; i < 3; i++) {
-        running.ctx.now += 1000;
-        hm_module.tick(&running.ctx, running.ctx.now);
-    }
-    assert_false(zone->awaits_first_commit);
-    stop(&running);
-    unlink(path);
-}
-
 TEST(test_a_node_that_comes_second_looks_again)
 {
     struct running running = {0};

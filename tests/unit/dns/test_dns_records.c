@@ -3,21 +3,19 @@
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/server/socket.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
+#include "modules/dns/enabled_plugins.h"
 #include "tests/unit/dns/dns_node.h"
+#include "tests/unit/dns/dns_test_zone.h"
 #include "tests/unit/test.h"
 
 #include <hivemind/codec.h>
 #include <hivemind/dns_records.h>
 #include <hivemind/dns_requests.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
-
-#define BYTES(text) ((struct hm_bytes){(const uint8_t *)(text), sizeof(text) - 1})
 
 /* ---- bytes ---- */
 
@@ -122,28 +120,6 @@ static void ask_add(struct running *running, const char *name, uint16_t type, st
     ask_role(running, HM_DNS_REQUEST_EDIT, &ask);
 }
 
-static void expect_answer(struct running *running, const char *text)
-{
-    hm_put_u8(&running->ctx.answer, 0);
-    if (!strstr((const char *)running->ctx.answer.data, text)) {
-        fail_msg("no %s in %s", text, (const char *)running->ctx.answer.data);
-    }
-}
-
-static void start_zone(struct running *running, const char *more)
-{
-    struct hm_buf zones = {0};
-    set_catalog();
-    hm_buf_printf(&zones, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}%s}]\n",
-                  more);
-    hm_put_u8(&zones, 0);
-    start(running, free_port(), (const char *)zones.data);
-    complete(running);
-    commit(running);
-    settle(running);
-    hm_buf_fini(&zones);
-}
-
 /* Two operators change one name concurrently, and both changes are applied. */
 TEST(test_a_node_that_is_slower_tries_again)
 {
@@ -237,10 +213,16 @@ TEST(test_nginx_proves_names)
 
 TEST(test_a_host_changes_nothing)
 {
-    static const uint32_t changes[] = {HM_DNS_REQUEST_FORGET, HM_DNS_REQUEST_EDIT,
-                                       HM_DNS_REQUEST_IMPORT, HM_DNS_REQUEST_SERIAL,
-                                       HM_DNS_REQUEST_COMMIT, HM_DNS_REQUEST_TRANSFER,
-                                       HM_DNS_REQUEST_NOTIFY};
+    static const uint32_t changes[] = {
+        HM_DNS_REQUEST_FORGET,   HM_DNS_REQUEST_EDIT,   HM_DNS_REQUEST_IMPORT,
+        HM_DNS_REQUEST_SERIAL,   HM_DNS_REQUEST_COMMIT,
+#ifdef HM_DNS_WITH_SECONDARY
+        HM_DNS_REQUEST_TRANSFER,
+#endif
+#ifdef HM_DNS_WITH_TRANSFER
+        HM_DNS_REQUEST_NOTIFY,
+#endif
+    };
     struct running running = {0};
     char denied[16];
     snprintf(denied, sizeof denied, "status=%d ", HM_DENIED);
@@ -280,122 +262,6 @@ TEST(test_malformed_data_is_refused)
     expect_answer(&running, "the NAPTR data is malformed");
     ask_add(&running, "key", 61, BYTES(""));
     expect_answer(&running, "the OPENPGPKEY data is malformed");
-    stop(&running);
-}
-
-/* A slow secondary cannot use up all transfer slots. */
-TEST(test_a_client_has_a_share_of_transfers)
-{
-    static const uint8_t query[] = "\0\1\0\0\0\1\0\0\0\0\0\0\4corp\10internal\0\0\374\0\1";
-    static uint8_t out[HM_DNS_TCP_MAX];
-    struct running running = {0};
-    struct hm_dns_stream *streams[6] = {0};
-    struct hm_dns_client client = {.addr = {.family = 4, .ip = {127, 0, 0, 1}}, .tcp = true};
-    start_zone(&running, ", transfer: {to: [127.0.0.0/8]}");
-    running.ctx.now += 1000;
-    hm_module.tick(&running.ctx, running.ctx.now);
-    wait_until(&running, hm_dns_committed_shows);
-    struct hm_dns *dns = running.ctx.state;
-    struct hm_dns_answerer answerer = {.transferrer = dns->transferrer};
-    for (size_t i = 0; i < 6; i++) {
-        client.addr.ip[3] = i == 5 ? 2 : 1;
-        answerer.stream = NULL;
-        assert_true(hm_dns_answer_peer(&answerer, &client,
-                                       (struct hm_bytes){query, sizeof query - 1}, out) > 0);
-        streams[i] = answerer.stream;
-        assert_int_equal(streams[i] != NULL, i != 4);
-    }
-    for (size_t i = 0; i < 6; i++) {
-        if (streams[i]) {
-            streams[i]->end(streams[i], false);
-        }
-    }
-    stop(&running);
-}
-
-/* Asks for a transfer of 10.in-addr.arpa as a secondary with the address 127.0.0.`host`. */
-static bool may_transfer_reverse(struct running *running, uint8_t host)
-{
-    static const uint8_t query[] = "\0\1\0\0\0\1\0\0\0\0\0\0\2"
-                                   "10\7in-addr\4arpa\0\0\374\0\1";
-    static uint8_t out[HM_DNS_TCP_MAX];
-    const struct hm_dns *dns = running->ctx.state;
-    struct hm_dns_client client = {.addr = {.family = 4, .ip = {127, 0, 0, host}}, .tcp = true};
-    struct hm_dns_answerer answerer = {.transferrer = dns->transferrer};
-    size_t size =
-        hm_dns_answer_peer(&answerer, &client, (struct hm_bytes){query, sizeof query - 1}, out);
-    if (answerer.stream) {
-        answerer.stream->end(answerer.stream, false);
-    }
-    return size > HM_DNS_HEADER_SIZE && (out[3] & 15) == HM_DNS_NOERROR;
-}
-
-/* Two zones have separate secondaries. Only the secondaries of the zone that owns a reverse zone
- * can transfer it and are notified. */
-TEST(test_a_reverse_zone_moves)
-{
-    static const char *const zones[] = {"corp.internal", "lab.internal"};
-    /* Two for the zone, then two for the reverse zone. */
-    static const char *const notified[] = {
-        "[fd00::1]:53, [fd00::3]:53, [fd00::1]:53, [fd00::3]:53",
-        "[fd00::2]:53, [fd00::3]:53, [fd00::3]:53, [fd00::2]:53",
-        "[fd00::1]:53, [fd00::3]:53, [fd00::1]:53, [fd00::3]:53"};
-    struct hm_zone_prefix reverse = {.addr = {4, {10}, 0}, .bits = 8};
-    struct hm_buf ask = {0};
-    struct running running = {0};
-    set_catalog();
-    start(&running, free_port(),
-          "zones: [{name: corp.internal, transfer: {to: [127.0.0.1], notify: ['fd00::1', "
-          "'fd00::3']}},"
-          " {name: lab.internal, transfer: {to: [127.0.0.2], notify: ['fd00::2', 'fd00::3']}}]\n");
-    complete(&running);
-    commit(&running);
-    settle(&running);
-    commit(&running); /* the second zone */
-    for (size_t i = 0; i < 3; i++) {
-        size_t owner = i % 2;
-        put_zone(&running, zones[1 - owner], 5, NULL); /* both before the next tick */
-        put_zone(&running, zones[owner], 5, &reverse);
-        for (int second = 0; second < 70; second++) {
-            running.ctx.now += 1000;
-            hm_module.tick(&running.ctx, running.ctx.now);
-            wait_until(&running, hm_dns_committed_shows);
-        }
-        assert_true(may_transfer_reverse(&running, (uint8_t)(1 + owner)));
-        assert_false(may_transfer_reverse(&running, (uint8_t)(2 - owner)));
-        hm_dns_zone_operation_write(
-            &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text(zones[owner])}, &ask);
-        ask_role(&running, HM_DNS_REQUEST_NOTIFY, &ask);
-        expect_answer(&running, notified[i]);
-    }
-    stop(&running);
-}
-
-/* Each change restarts the NOTIFY attempts, but a secondary that never responds must still be
- * reported. The secondary's address is unroutable. */
-TEST(test_an_unresponsive_secondary_of_a_busy_zone)
-{
-    struct running running = {0};
-    start_zone(&running, ", transfer: {to: ['fd00::9']}");
-    for (int i = 0; i < 7; i++) {
-        char key[32];
-        struct hm_arena arena = {0};
-        struct hm_dns_static own = {0};
-        struct hm_buf value = {0};
-        assert_false(was_logged(&running, "secondary not notified"));
-        snprintf(key, sizeof key, "corp.internal db%d", i);
-        hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
-        hm_dns_static_write(&own, &value);
-        put_record(&running, HM_DNS_SCOPE_RECORDS, key, hm_buf_view(&value));
-        wait_until(&running, hm_dns_committed_shows);
-        for (int second = 0; second < 10; second++) {
-            running.ctx.now += 1000;
-            hm_module.tick(&running.ctx, running.ctx.now);
-        }
-        hm_buf_fini(&value);
-        hm_arena_fini(&arena);
-    }
-    assert_true(was_logged(&running, "secondary not notified"));
     stop(&running);
 }
 
@@ -490,31 +356,6 @@ TEST(test_a_name_of_a_federation_resolves)
         expect(&running, "shop.corp.internal", LDNS_RR_TYPE_A, 0,
                catalog.healthy ? "shop.corp.internal. 5 IN A 10.0.0.5"
                                : "shop.corp.internal. 5 IN A 203.0.113.1");
-    }
-    stop(&running);
-}
-
-TEST(test_an_export_continues_after_a_name)
-{
-    static const struct {
-        struct hm_bytes after;
-        const char *answer;
-    } rows[] = {
-        {BYTES(""), "status=0 "},
-        {BYTES("\x01x\x00"), "status=0 "},
-        {BYTES("\x3fx\x00"), "malformed zone request"}, /* an unterminated name */
-        {BYTES("\x01x"), "malformed zone request"},
-        {BYTES("\x80"), "malformed zone request"},
-    };
-    struct running running = {0};
-    struct hm_dns_name zone = dns_name("corp.internal");
-    start_zone(&running, "");
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct hm_buf body = {0};
-        hm_wire_put_bytes(&body, hm_dns_name_bytes(&zone));
-        hm_wire_put_bytes(&body, rows[i].after);
-        ask_role(&running, HM_DNS_REQUEST_EXPORT, &body);
-        expect_answer(&running, rows[i].answer);
     }
     stop(&running);
 }
@@ -858,42 +699,4 @@ TEST(test_shown_tags)
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
     expect(&running, "h1.host.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
     stop(&running);
-}
-
-/* Starts a server that accepts connections and never responds. */
-static int start_silent_primary(char zones[128])
-{
-    struct hm_addr addr = {4, {127, 0, 0, 1}, 0};
-    int fd = hm_dns_socket_tcp(&addr, NULL);
-    assert_true(fd >= 0);
-    snprintf(zones, 128,
-             "zones: [{name: corp.internal, sources: [{secondary: {from: ['127.0.0.1:%u']}}]}]\n",
-             addr.port);
-    return fd;
-}
-
-static void expect_connection(int fd)
-{
-    assert_int_equal(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 20000), 1);
-}
-
-/* When the operator replaces an unresponsive primary, the new primary is queried immediately. */
-TEST(test_another_primary_is_queried_at_once)
-{
-    struct running running = {0};
-    char old_zones[128];
-    char new_zones[128];
-    int old = start_silent_primary(old_zones);
-    int new = start_silent_primary(new_zones);
-    set_catalog();
-    start(&running, free_port(), old_zones);
-    complete(&running);
-    commit(&running);
-    expect_connection(old);
-    reload(&running, new_zones);
-    commit(&running);
-    expect_connection(new);
-    stop(&running);
-    close(old);
-    close(new);
 }

@@ -5,6 +5,7 @@
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/zone_content.h"
 #include "dns_processor/wire/record_types.h"
+#include "modules/dns/file/zone_file_parser.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 const char *__lsan_default_suppressions(void);

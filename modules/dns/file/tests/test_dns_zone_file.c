@@ -3,6 +3,7 @@
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/records/zone_content.h"
 #include "dns_processor/wire/record_types.h"
+#include "modules/dns/file/zone_file_parser.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

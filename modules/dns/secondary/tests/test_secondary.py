@@ -17,9 +17,9 @@ from cluster import Cluster, free_ports, until
 from dnsquery import A, NOERROR, SERVFAIL, SOA, ask, query, send, serial
 from rights import needs
 from test_dns_records import ZONE, dig
-from test_dnssec import CLOCK_LIBRARY, check, dig as dig_answer, unbound
+from dns_validator import CLOCK_LIBRARY, check, dig as dig_answer, unbound
 from test_forward import PATH
-from test_transfer import transferred
+from dns_transfer_client import transferred
 
 KEY = "ns2"
 RECORDS = """

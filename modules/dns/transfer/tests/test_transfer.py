@@ -15,13 +15,13 @@ import sys
 import cluster as system
 import metrics_table
 from cluster import Cluster, free_ports, until
+from dns_transfer_client import ZONE, transferred
 from dnsquery import REFUSED, SOA, ask, serial, serial_after_start
 from paths import ROOT
 from rights import needs
 from test_forward import PATH
 
 MANUAL = ROOT / "docs" / "how-to" / "zone-transfers.md"
-ZONE = "corp.internal"
 KEY = "ns2"
 LONG = "long"  # name of a record
 
@@ -159,14 +159,6 @@ class PowerDns(Secondary):
         return ("--config-dir=.", "--launch=gsqlite3", "--gsqlite3-database=db", "--secondary=yes",
                 "--local-address=127.0.0.1", f"--local-port={port}", "--socket-dir=.", "--xfr-cycle-interval=5",
                 "--allow-axfr-ips=127.0.0.1", "--gsqlite3-dnssec=yes")
-
-
-def transferred(port, host="127.0.0.1", key=None, ask=(ZONE, "AXFR")):
-    """All records of an answer but the SOA, in order; by default the whole zone."""
-    done = subprocess.run(["dig", f"@{host}", "-p", str(port), *(["-k", key] if key else []), "+noall", "+answer",
-                           "+time=5", "+tries=1", *ask], stdout=subprocess.PIPE, text=True, check=False)
-    lines = [line.lower().split() for line in done.stdout.splitlines() if line and not line.startswith(";")]
-    return sorted(" ".join(words) for words in lines if words[3] != "soa")
 
 
 def sent_whole(node):

@@ -2,7 +2,6 @@
 
 import collections
 import contextlib
-import json
 import pathlib
 import shutil
 import signal
@@ -15,50 +14,12 @@ import cluster as system
 import dnsquery
 import dnsupdate
 from cluster import Cluster, free_ports, until
+from dns_key_cluster import ZONE
+from dns_update_cluster import Updated
 from dnsquery import A, NS, SOA, TXT
 from dnsupdate import ANY, IN, NONE, record, wire
 from rights import needs
-from test_dns_keys import ZONE, Servers, add
 from test_forward import PATH
-
-GRANTS = "[{tsig: acme, names: ['_acme-challenge.*'], types: [TXT]}, {tsig: admin}]"
-
-
-class Updated(Servers):
-    """DNS servers whose zone can be updated with the keys `acme` and `admin`."""
-
-    def __init__(self, cluster, count, more=""):
-        super().__init__(cluster, count, f"{{name: {ZONE}, nameservers: {{ns1: 127.0.0.1}}, update: {GRANTS}{more}}}")
-        self.keys = {}
-        for name in ("acme", "admin"):
-            add(self.dns[0], name)
-            key = self.keys[name] = self.export(name)
-            fields = json.loads(self.dns[0].ask("dns key export", name, "--format", "json").stdout)
-            key.with_suffix(".knot").write_text("{algorithm}:{key}:{secret}\n".format(**fields))
-            for node in self.dns:
-                until(f"{node.name} accepts {key}", lambda n=node, k=key: self.accepts(n, k))
-                until(f"{node.name} takes updates by {key}", lambda n=node, k=name: self.update(n, k) == "NOERROR")
-
-    def update(self, node, key, *lines, tcp=False, program="nsupdate"):
-        """The response code that an update comes to."""
-        file = self.keys[key].with_suffix(".knot" if program == "knsupdate" else ".key") if key else None
-        done = subprocess.run(
-            [program, *(["-k", str(file)] if key else []), *(["-v"] if tcp else [])],
-            input="\n".join([f"server 127.0.0.1 {self.ports[node.name]}", f"zone {ZONE}", *lines, "send", ""]),
-            capture_output=True, text=True, check=False, timeout=60)
-        said = done.stdout + done.stderr
-        codes = [code for code in ("SERVFAIL", "NXDOMAIN", "REFUSED", "YXDOMAIN", "YXRRSET", "NXRRSET", "NOTAUTH",
-                                   "NOTZONE", "FORMERR") if code in said]
-        assert len(codes) == (done.returncode != 0), said
-        return codes[0] if codes else "NOERROR"
-
-    def secret(self, key):
-        return json.loads(self.dns[0].ask("dns key export", key, "--format", "json").stdout)["secret"]
-
-    def ask(self, node, name, kind):
-        return sorted(subprocess.run(
-            ["dig", "+short", "+time=2", "+tries=1", "@127.0.0.1", "-p", str(self.ports[node.name]),
-             f"{name}.{ZONE}", kind], capture_output=True, text=True, check=False, timeout=30).stdout.split())
 
 
 def test_clients_update_any_server():

@@ -1,0 +1,3 @@
+plugin = {
+  'sources': files('acl.c'),
+}

@@ -1,0 +1,3 @@
+unit_tests += [
+  ['dns_cookies', files('test_dns_cookies.c'), [dns]],
+]

@@ -1,0 +1,3 @@
+plugin = {
+  'sources': files('dnstap.c', 'frame_stream.c'),
+}

@@ -1,0 +1,40 @@
+"""Tests the filter `rrl` with real packets, together with `cookies`."""
+
+from cluster import Cluster, main, until
+from dnsquery import A, FORMERR, NOERROR, ask, options, query, send
+from test_dns_filters import COOKIE, NSID, Servers, WEB, flood
+
+
+def test_rrl_and_cookies():
+    """A flood whose addresses are forged gets no more bytes than it sends, and none of its answers
+    beyond the limit is longer than the question. Who has a cookie has no limit, at any server."""
+    with Cluster() as cluster:
+        chain = ["cookies: {}", "nsid: {}", "rrl: {responses_per_second: 20, exempt: [127.1.0.0/16]}"]
+        one = Servers(cluster, chain, chain).wait(source="127.1.0.1")
+        server = one.servers[0]
+        for question in (query(WEB, A, options={NSID: b"", COOKIE: b"8 bytes."}), query(WEB, A)):
+            sent, replies = flood(server, question, 3000)
+            cut = [reply for reply in replies if reply[2] & 2]
+            assert len(cut) > 100 and max(map(len, cut)) <= len(question), len(cut)
+            assert len(replies) - len(cut) <= 20 * 5 and sum(map(len, replies)) <= sent
+        assert ask(server, WEB, A, tcp=True)[0] == NOERROR
+        assert int(one.nodes[0].facts()["dns.filter_dropped"]) > 100
+
+        first = send(server, query(WEB, A, options={COOKIE: b"8 bytes."}), source="127.1.0.1")
+        cookie = options(first)[COOKIE]
+        assert len(cookie) == 24 and cookie[:9] == b"8 bytes.\1"
+        assert options(send(one.servers[1], query(WEB, A, options={COOKIE: cookie}), source="127.1.0.1")) == {
+            COOKIE: cookie}, "the other server knows it"
+        other = options(send(server, query(WEB, A, options={COOKIE: cookie}), source="127.1.0.2"))[COOKIE]
+        assert other != cookie, "an address has its own"
+        assert send(server, query(WEB, A, options={COOKIE: b"short"}))[3] & 15 == FORMERR
+
+        def own_cookie():
+            reply = send(server, query(WEB, A, options={COOKIE: b"8 bytes."}), timeout=0.2)
+            return reply and options(reply).get(COOKIE)
+        _, replies = flood(server, query(WEB, A, options={COOKIE: until("a cookie", own_cookie)}), 200)
+        assert len(replies) == 200 and not any(reply[2] & 2 for reply in replies)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,10 @@
+unit_tests += [
+  ['dns_received', files('test_dns_received.c'), [dns, ldns]],
+  ['dns_primaries', files('test_dns_primaries.c'), [dns_node]],
+]
+
+system_tests += [
+  {'name': 'secondary', 'script': files('test_secondary.py')},
+]
+
+fuzzers += [['axfr', files('fuzz_axfr.c'), []]]

@@ -1,0 +1,122 @@
+/* Tests transfer slots and NOTIFY in a simulated node. */
+#include "dns_processor/records/static_records.h"
+#include "dns_processor/role/subsystems.h"
+#include "dns_processor/settings/zone_options.h"
+#include "dns_processor/wire/messages.h"
+#include "tests/unit/dns/dns_test_zone.h"
+
+/* A slow secondary cannot use up all transfer slots. */
+TEST(test_a_client_has_a_share_of_transfers)
+{
+    static const uint8_t query[] = "\0\1\0\0\0\1\0\0\0\0\0\0\4corp\10internal\0\0\374\0\1";
+    static uint8_t out[HM_DNS_TCP_MAX];
+    struct running running = {0};
+    struct hm_dns_stream *streams[6] = {0};
+    struct hm_dns_client client = {.addr = {.family = 4, .ip = {127, 0, 0, 1}}, .tcp = true};
+    start_zone(&running, ", transfer: {to: [127.0.0.0/8]}");
+    running.ctx.now += 1000;
+    hm_module.tick(&running.ctx, running.ctx.now);
+    wait_until(&running, hm_dns_committed_shows);
+    struct hm_dns *dns = running.ctx.state;
+    struct hm_dns_answerer answerer = {.transferrer = dns->transferrer};
+    for (size_t i = 0; i < 6; i++) {
+        client.addr.ip[3] = i == 5 ? 2 : 1;
+        answerer.stream = NULL;
+        assert_true(hm_dns_answer_peer(&answerer, &client,
+                                       (struct hm_bytes){query, sizeof query - 1}, out) > 0);
+        streams[i] = answerer.stream;
+        assert_int_equal(streams[i] != NULL, i != 4);
+    }
+    for (size_t i = 0; i < 6; i++) {
+        if (streams[i]) {
+            streams[i]->end(streams[i], false);
+        }
+    }
+    stop(&running);
+}
+
+/* Asks for a transfer of 10.in-addr.arpa as a secondary with the address 127.0.0.`host`. */
+static bool may_transfer_reverse(struct running *running, uint8_t host)
+{
+    static const uint8_t query[] = "\0\1\0\0\0\1\0\0\0\0\0\0\2"
+                                   "10\7in-addr\4arpa\0\0\374\0\1";
+    static uint8_t out[HM_DNS_TCP_MAX];
+    const struct hm_dns *dns = running->ctx.state;
+    struct hm_dns_client client = {.addr = {.family = 4, .ip = {127, 0, 0, host}}, .tcp = true};
+    struct hm_dns_answerer answerer = {.transferrer = dns->transferrer};
+    size_t size =
+        hm_dns_answer_peer(&answerer, &client, (struct hm_bytes){query, sizeof query - 1}, out);
+    if (answerer.stream) {
+        answerer.stream->end(answerer.stream, false);
+    }
+    return size > HM_DNS_HEADER_SIZE && (out[3] & 15) == HM_DNS_NOERROR;
+}
+
+/* Two zones have separate secondaries. Only the secondaries of the zone that owns a reverse zone
+ * can transfer it and are notified. */
+TEST(test_a_reverse_zone_moves)
+{
+    static const char *const zones[] = {"corp.internal", "lab.internal"};
+    /* Two for the zone, then two for the reverse zone. */
+    static const char *const notified[] = {
+        "[fd00::1]:53, [fd00::3]:53, [fd00::1]:53, [fd00::3]:53",
+        "[fd00::2]:53, [fd00::3]:53, [fd00::3]:53, [fd00::2]:53",
+        "[fd00::1]:53, [fd00::3]:53, [fd00::1]:53, [fd00::3]:53"};
+    struct hm_zone_prefix reverse = {.addr = {4, {10}, 0}, .bits = 8};
+    struct hm_buf ask = {0};
+    struct running running = {0};
+    set_catalog();
+    start(&running, free_port(),
+          "zones: [{name: corp.internal, transfer: {to: [127.0.0.1], notify: ['fd00::1', "
+          "'fd00::3']}},"
+          " {name: lab.internal, transfer: {to: [127.0.0.2], notify: ['fd00::2', 'fd00::3']}}]\n");
+    complete(&running);
+    commit(&running);
+    settle(&running);
+    commit(&running); /* the second zone */
+    for (size_t i = 0; i < 3; i++) {
+        size_t owner = i % 2;
+        put_zone(&running, zones[1 - owner], 5, NULL); /* both before the next tick */
+        put_zone(&running, zones[owner], 5, &reverse);
+        for (int second = 0; second < 70; second++) {
+            running.ctx.now += 1000;
+            hm_module.tick(&running.ctx, running.ctx.now);
+            wait_until(&running, hm_dns_committed_shows);
+        }
+        assert_true(may_transfer_reverse(&running, (uint8_t)(1 + owner)));
+        assert_false(may_transfer_reverse(&running, (uint8_t)(2 - owner)));
+        hm_dns_zone_operation_write(
+            &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text(zones[owner])}, &ask);
+        ask_role(&running, HM_DNS_REQUEST_NOTIFY, &ask);
+        expect_answer(&running, notified[i]);
+    }
+    stop(&running);
+}
+
+/* Each change restarts the NOTIFY attempts, but a secondary that never responds must still be
+ * reported. The secondary's address is unroutable. */
+TEST(test_an_unresponsive_secondary_of_a_busy_zone)
+{
+    struct running running = {0};
+    start_zone(&running, ", transfer: {to: ['fd00::9']}");
+    for (int i = 0; i < 7; i++) {
+        char key[32];
+        struct hm_arena arena = {0};
+        struct hm_dns_static own = {0};
+        struct hm_buf value = {0};
+        assert_false(was_logged(&running, "secondary not notified"));
+        snprintf(key, sizeof key, "corp.internal db%d", i);
+        hm_dns_static_add(&own, &arena, HM_DNS_A, 60, BYTES("\x0a\x00\x00\x01"));
+        hm_dns_static_write(&own, &value);
+        put_record(&running, HM_DNS_SCOPE_RECORDS, key, hm_buf_view(&value));
+        wait_until(&running, hm_dns_committed_shows);
+        for (int second = 0; second < 10; second++) {
+            running.ctx.now += 1000;
+            hm_module.tick(&running.ctx, running.ctx.now);
+        }
+        hm_buf_fini(&value);
+        hm_arena_fini(&arena);
+    }
+    assert_true(was_logged(&running, "secondary not notified"));
+    stop(&running);
+}
