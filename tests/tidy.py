@@ -20,8 +20,9 @@ CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
 IO = ["core/io/library_loader.h", "core/io/disk.h", "core/io/interface_addresses.h", "core/io/address_cache.h"]
 DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/common"] + IO
-DNS = ["dns_processor/" + f for f in ("wire", "records", "filters", "dnssec", "answers", "server", "settings",
-                                      "axfr", "role", "commands")]
+DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
+DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
+DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 # What the commands that administer a machine may include: the private headers of the program.
 ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/common",
                 "modules/problems"]
@@ -78,7 +79,13 @@ FLOORS = {
     "modules/static": [ABI, "core/cli", "modules"],
     "docs/examples": [],  # as somebody outside would write it: <hivemind/module.h>, <hivemind/log.h>
     "tests": ["core", "modules", "dns_processor", "ngx_hivemind"],
-} | {floor: DNS_BELOW + DNS[:i] for i, floor in enumerate(DNS)}
+} | {floor: DNS_BELOW + DNS_PLUGIN_ROWS + DNS[:i] for i, floor in enumerate(DNS)}
+FLOORS[DNS_ADAPTER] = FLOORS["dns_processor/role"] + ["dns_processor/role"]
+FLOORS["dns_processor/role"] += [DNS_ADAPTER]
+
+# Release 1.0.0 had 39,678 lines in dns_processor/. An optional feature belongs in modules/dns/.
+DNS_SERVER_LINES_MAX = 39678 - 11000
+ADAPTER_README_LINES_MAX = 60
 
 # In these folders a file calls what its floor may include and nothing else, whatever header declares
 # it; it includes the header of what it calls; and files do not call each other in circles.
@@ -220,8 +227,8 @@ def is_under(path, folder):
 
 
 def is_test(path):
-    """Returns True for the files of tests/ and of modules/NAME/tests/."""
-    return bool(re.match(r"(modules/\w+/)?tests/", path))
+    """Returns True for the files of tests/, modules/NAME/tests/ and modules/dns/NAME/tests/."""
+    return bool(re.match(r"(modules/(dns/)?\w+/)?tests/", path))
 
 
 def floor_of(path):
@@ -372,7 +379,7 @@ def unregistered(tree):
     lists = "".join(text for path, text in tree.text.items()
                     if is_test(path) and path.endswith("meson.build"))
     for path in tree.text:
-        name = re.match(r"(?:modules/\w+/)?tests/(?:.*/)?test_(\w+)\.(c|py)$", path)
+        name = re.match(r"(?:modules/(?:dns/)?\w+/)?tests/(?:.*/)?test_(\w+)\.(c|py)$", path)
         if name and f"'{name[1]}'" not in lists and f"test_{name[1]}.{name[2]}" not in lists:
             yield f"{path}: no meson.build names it"
 
@@ -442,11 +449,46 @@ def plugin_words(tree):
 
 def module_readmes(tree):
     for path, text in tree.text.items():
-        if re.fullmatch(r"modules/\w+/meson\.build", path) and re.search(r"^module = ", text, re.M):
+        if re.fullmatch(r"modules/(dns/)?\w+/meson\.build", path) and re.search(r"^(module|plugin) = ", text, re.M):
             readme = path.replace("meson.build", "README.md")
             prose = re.sub(r"^```.*?^```", "", tree.text.get(readme, ""), flags=re.M | re.S)
             if re.findall(r"^## (.*)", prose, re.M) != README_HEADINGS:
                 yield f"{readme}: must have exactly these second-level headings: {', '.join(README_HEADINGS)}"
+
+
+def read_dns_plugins(tree):
+    """Returns {plugin: the plugins that it requires, directly or indirectly}."""
+    listing = tree.text.get("modules/dns/meson.build", "").split("\n}")[0]
+    plugins = {}
+    for name, row in re.findall(r"^  '(\w+)': \[(.*)\]", listing, re.M):
+        direct = re.findall(r"\w+", row)
+        plugins[name] = set(direct).union(*(plugins.get(other, ()) for other in direct))
+    return plugins
+
+
+def dns_plugin_floors(tree):
+    """A DNS plugin may include the server and the plugins that it requires, so every other plugin can be deleted."""
+    server = DNS_BELOW + DNS_PLUGIN_ROWS + DNS + [DNS_ADAPTER]
+    return {f"modules/dns/{name}": server + [f"modules/dns/{other}" for other in requirements]
+            for name, requirements in read_dns_plugins(tree).items()}
+
+
+def dns_layout(tree):
+    plugins = read_dns_plugins(tree)
+    for name in sorted({match[1] for path in tree.text if (match := re.match(r"modules/dns/(\w+)/", path))}):
+        if name not in plugins:
+            yield f"modules/dns/{name}: not listed in modules/dns/meson.build"
+        if f"modules/dns/{name}/tests/meson.build" not in tree.text:
+            yield f"modules/dns/{name}: has no tests"
+    lines = sum(text.count("\n") for path, text in tree.text.items() if is_under(path, "dns_processor"))
+    if lines > DNS_SERVER_LINES_MAX:
+        yield f"dns_processor: {lines} lines, and the limit is {DNS_SERVER_LINES_MAX}; move a feature to modules/dns/"
+    readme = tree.text.get(f"{DNS_ADAPTER}/README.md", "")
+    if readme.count("\n") > ADAPTER_README_LINES_MAX:
+        yield f"{DNS_ADAPTER}/README.md: more than {ADAPTER_README_LINES_MAX} lines"
+    for path in tree.c:
+        if is_under(path, DNS_ADAPTER) and path.endswith(".c") and f"`{os.path.basename(path)}`" not in readme:
+            yield f"{path}: not described in {DNS_ADAPTER}/README.md"
 
 
 def long_functions(tree):
@@ -580,6 +622,7 @@ RULES = [
     ("dialect", "standard terms in the manual and in messages", dialect),
     ("plugin-words", "the core names no plugin and no foreign product", plugin_words),
     ("readmes", "each module has a README.md with the fixed headings", module_readmes),
+    ("dns-layout", "DNS features are plugins, and the adapter is described", dns_layout),
     ("functions", f"functions of at most {FUNCTION_LINES_MAX} lines", long_functions),
     ("names", "static functions have a verb and an object", vague_names),
     ("structs", "a struct's name has one definition", structs),
@@ -593,6 +636,7 @@ RULES = [
 
 def main():
     tree = Tree(sys.argv[1])
+    FLOORS.update(dns_plugin_floors(tree))
     rules = [rule for rule in RULES if rule[0] in sys.argv[2:]] if sys.argv[2:] else RULES
     if unknown := set(sys.argv[2:]) - {rule[0] for rule in RULES}:
         sys.exit(f"tidy: unknown rule {min(unknown)}; the rules are: {' '.join(rule[0] for rule in RULES)}")

@@ -56,6 +56,10 @@ END
     printf 'module = {}\n' >"$tree/modules/good/meson.build"
     printf '## %s\n' Description Configuration Commands Metrics Examples >"$tree/modules/good/README.md"
     printf '#include "core/node/member/member.h"\n' >"$tree/modules/good/tests/fixture.h"
+    mkdir -p "$tree"/modules/dns/{low,high}/tests "$tree/modules/dns/unlisted" "$tree/dns_processor/adapter"
+    printf "dns_plugins = {\n  'low': [],\n  'high': ['low'],\n}\n" >"$tree/modules/dns/meson.build"
+    touch "$tree"/modules/dns/{low,high}/tests/meson.build "$tree/modules/dns/low/low.h"
+    printf '#include "modules/dns/low/low.h"\n' >"$tree/modules/dns/high/high.h"
     printf '#!/bin/sh\nwhile ! true; do sleep 0.05; done\n' >"$tree/tests/wait.sh"
 }
 
@@ -126,6 +130,11 @@ planted readmes modules/bare/meson.build 'module = {}\n'
 planted readmes modules/good/README.md '## Notes\n'
 planted floors modules/good/up.c '#include "modules/good/tests/fixture.h"\n'
 planted unregistered modules/good/tests/test_alone.py 'pass\n'
+planted floors modules/dns/low/up.c '#include "modules/dns/high/high.h"\n'
+planted floors dns_processor/server/up.c '#include "modules/dns/low/low.h"\n'
+planted dns-layout modules/dns/unlisted/filter.c 'int x;\n'
+planted dns-layout dns_processor/adapter/undescribed.c 'int x;\n'
+planted dns-layout dns_processor/large.txt "$(printf 'x\\n%.0s' {1..29000})"
 planted functions core/base/long.c "int f(void)\n{\n$(printf '    g();\\n%.0s' {1..101})}\n"
 planted names core/wire/vague.c 'static int run(void)\n{\n    return 1;\n}\n'
 planted structs core/wire/twice.c 'struct hm_a {\n    int b;\n};\n\nstruct hm_a {\n    int c;\n};\n'

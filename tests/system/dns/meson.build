@@ -7,6 +7,7 @@ system_tests += [
   {'name': 'dns_hostile', 'script': files('test_dns_hostile.py')},
   {'name': 'dns_records', 'script': files('test_dns_records.py')},
   {'name': 'forward', 'script': files('test_forward.py')},
+  {'name': 'query_cost', 'script': files('test_query_cost.py'), 'suite': 'plain_full', 'timeout': 1200},
   # Measures how long the node's thread computes.
   {'name': 'dns_large', 'script': files('test_dns_large.py'), 'suite': 'plain', 'timeout': 400, 'is_parallel': false,
    'priority': -1},

@@ -11,5 +11,7 @@ system_tests += [
    'args': ['test_headers_compile_as_cpp']},
   {'name': 'deletion', 'script': files('test_deletion.py'), 'suite': 'plain_full', 'timeout': 3600, 'is_parallel': false,
    'priority': -1},
+  {'name': 'dns_deletion', 'script': files('test_dns_deletion.py'), 'suite': 'plain_full', 'timeout': 3600,
+   'is_parallel': false, 'priority': -1},
   {'name': 'tutorial', 'script': files('test_tutorial.py'), 'suite': 'plain', 'timeout': 120},
 ]

@@ -1,4 +1,5 @@
-"""A tree without the folder of a plugin, and without its line in modules/meson.build, builds and works.
+"""A tree without the folder of a plugin, and without its line in modules/meson.build or modules/dns/meson.build,
+builds and works.
 
 All tests share one copy of the tree and one build directory, so only the first test compiles everything."""
 
@@ -39,18 +40,18 @@ def scratch_tree():
 
 
 @contextlib.contextmanager
-def deleted(tree, name):
+def deleted(tree, name, parent="modules"):
     """Removes a plugin for the duration of a `with` block. Yields the place to which its folder was moved."""
-    listing = tree / "modules/meson.build"
+    listing = tree / parent / "meson.build"
     original = listing.read_text()
     shortened, count = re.subn(rf"^  '{name}': \[.*\n", "", original, flags=re.M)
-    assert count == 1, f"modules/meson.build has {count} lines for {name}"
-    folder = (tree / "modules" / name).rename(tree.parent / name)
+    assert count == 1, f"{parent}/meson.build has {count} lines for {name}"
+    folder = (tree / parent / name).rename(tree.parent / name)
     listing.write_text(shortened)
     try:
         yield folder
     finally:
-        folder.rename(tree / "modules" / name)
+        folder.rename(tree / parent / name)
         listing.write_text(original)
 
 
