@@ -12,7 +12,6 @@ available_modules = {
   'consul': ['http'],
   'containers': [],
   'dc': [],
-  'hosts': [],
   'names': [],
   'nginx': [],
   'store': [],

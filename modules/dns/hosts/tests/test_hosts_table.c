@@ -1,5 +1,5 @@
 /* Tests parsing and searching a hosts file. */
-#include "modules/hosts/hosts_table.h"
+#include "modules/dns/hosts/hosts_table.h"
 #include "tests/unit/test.h"
 
 #include <hivemind/dns.h>

@@ -1,4 +1,4 @@
-#include "modules/hosts/hosts_table.h"
+#include "modules/dns/hosts/hosts_table.h"
 
 #include <hivemind/dns.h>
 

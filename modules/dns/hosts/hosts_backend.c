@@ -1,6 +1,6 @@
 /* The DNS backend `hosts`: answers A, AAAA and PTR queries from a hosts file, and reloads the file
  * when it changes. docs/develop/dns-backends.md explains the interface. */
-#include "modules/hosts/hosts_table.h"
+#include "modules/dns/hosts/hosts_table.h"
 
 #include <hivemind/dns.h>
 
