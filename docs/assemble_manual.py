@@ -2,8 +2,8 @@
 """Usage: assemble_manual.py OUTPUT DEPFILE MODULES [HIVEMIND]
 
 Assembles the manual for `hivemind help` and MkDocs in the directory OUTPUT. The pages and images below docs/ are
-copied with their folder structure. For each NAME in the comma-separated list MODULES, modules/NAME/README.md becomes
-the page modules/NAME.md; a link to any other module becomes plain text.
+copied with their folder structure. MODULES is a comma-separated list of folders below modules/. The README.md of the
+folder NAME or dns/NAME becomes the page modules/NAME.md; a link to any other module becomes plain text.
 
 In the pages listed in GENERATORS, the line MARKER is replaced with text from the program HIVEMIND or from its source
 code. Without HIVEMIND, the marker stays.
@@ -121,7 +121,7 @@ def rewrite_links(page, copies):
         target = pathlib.Path(os.path.normpath(page.parent / link[2]))
         if target in copies:
             return f"[{link[1]}]({os.path.relpath(copies[target], copies[page].parent)}{link[3] or ''})"
-        return link[1] if target.match("modules/*/README.md") else link[0]
+        return link[1] if target.name == "README.md" and ROOT / "modules" in target.parents else link[0]
 
     return LINK.sub(rewrite, page.read_text(encoding="utf-8"))
 
@@ -130,7 +130,7 @@ def copy_pages(output, modules):
     """Returns the files and folders that the copy depends on."""
     pages = sorted(path for path in DOCS.rglob("*") if path.suffix in SUFFIXES)
     copies = {page: output / page.relative_to(DOCS) for page in pages}
-    copies |= {ROOT / f"modules/{name}/README.md": output / f"modules/{name}.md" for name in modules}
+    copies |= {folder / "README.md": output / f"modules/{name}.md" for name, folder in modules.items()}
     for page, copy in copies.items():
         copy.parent.mkdir(parents=True, exist_ok=True)
         if page.suffix == ".md":
@@ -152,8 +152,8 @@ def write_topic_index(output, modules):
 
 def main():
     output, depfile = map(pathlib.Path, sys.argv[1:3])
-    folders = [ROOT / "modules" / name for name in sorted(sys.argv[3].split(","))]
-    modules = [folder.name for folder in folders if (folder / "README.md").exists()]
+    folders = [ROOT / "modules" / name for name in sorted(sys.argv[3].split(","), key=os.path.basename)]
+    modules = {folder.name: folder for folder in folders if (folder / "README.md").exists()}
     shutil.rmtree(output, ignore_errors=True)
     inputs = [*copy_pages(output, modules), *folders, DOCS / "topics.txt"]
     write_topic_index(output, modules)

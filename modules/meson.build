@@ -22,7 +22,8 @@ required_modules = essential_modules + ['setup', 'doctor'] # built regardless of
 
 requested_modules = get_option('modules') == ['all'] ? available_modules.keys() : get_option('modules')
 foreach name : requested_modules
-  if name not in available_modules
+  is_loadable_dns_plugin = import('fs').is_dir('dns' / name) and not import('fs').exists('dns' / name / 'plugin.def')
+  if name not in available_modules and not is_loadable_dns_plugin
     error('-Dmodules: unknown module "@0@"; the available modules are: @1@'.format(name, ', '.join(available_modules.keys())))
   endif
 endforeach
@@ -108,9 +109,10 @@ endforeach
 modules = declare_dependency(dependencies: essential_dependencies + [node, declare_dependency(link_with: io_lib)])
 
 # The program loads whatever is in build/modules, so remove the modules that an earlier configuration built.
+# The links of `layout` are created again afterwards.
 meson.add_postconf_script('sh', '-c', '''
   cd "$MESON_BUILD_ROOT/modules" || exit 1
   for file in *.so; do
-    case " $* " in *" ${file%%.*} "*) ;; *) [ -L "$file" ] || rm -f "$file" ;; esac
+    case " $* " in *" ${file%%.*} "*) ;; *) rm -f "$file" ;; esac
   done
 ''', 'prune', selected_modules)

@@ -9,6 +9,7 @@ dns_plugins = {
   'chaos': [],
   'nsid': [],
   'near': [],
+  'hosts': [],
   'file': [],
   'keystore': [],
   'tsig': ['keystore'],
@@ -23,11 +24,14 @@ dns_plugins = {
 #
 #   sources       its source files, from files()
 #   dependencies  external libraries (optional)
+#   is_loadable   true for a filter that uses only <hivemind/dns.h>, and becomes NAME.so (optional)
 #
-# The plugin is linked into dns.so, and its plugin.def adds rows to the server's tables (dns_processor/plugin_rows.def).
+# Any other plugin is linked into dns.so, and its plugin.def adds rows to the server's tables
+# (dns_processor/plugin_rows.def).
 dns_plugin_libs = []
 dns_plugin_rows = []
 dns_plugin_macros = {}
+loadable_dns_plugins = [] # folders below modules/
 foreach plugin_name, requirements : dns_plugins
   foreach requirement : requirements
     if requirement not in dns_plugins
@@ -36,6 +40,19 @@ foreach plugin_name, requirements : dns_plugins
   endforeach
   plugin = {}
   subdir(plugin_name)
+  if plugin.get('is_loadable', false)
+    if get_option('modules') == ['all'] or plugin_name in get_option('modules')
+      external_deps = plugin.get('dependencies', [])
+      archive = static_library('hm_dns_' + plugin_name, plugin['sources'], dependencies: module_headers + external_deps)
+      modules_so += shared_module(plugin_name, name_prefix: '', link_whole: archive, dependencies: external_deps,
+        link_args: module_link + ['-Wl,--defsym=hm_dns_filter=hm_@0@_dns_filter'.format(plugin_name)],
+        install: true, install_dir: modules_dir)
+      module_dependency += {plugin_name: declare_dependency(link_with: archive, dependencies: module_deps + external_deps)}
+      layout += 'modules/@0@.so=modules/dns/@0@.so'.format(plugin_name)
+      loadable_dns_plugins += 'dns' / plugin_name
+    endif
+    continue
+  endif
   dns_deps += plugin.get('dependencies', [])
   dns_plugin_libs += static_library('hm_dns_' + plugin_name, plugin['sources'], dependencies: module_headers + dns_deps)
   dns_plugin_rows += '#include "modules/dns/@0@/plugin.def"'.format(plugin_name)

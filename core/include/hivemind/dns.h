@@ -3,7 +3,7 @@
  * `dns.filters` in the node's configuration. docs/examples/dns_blocklist.c is an example.
  *
  * A filter with a `lookup` hook is a backend: a source of records that the server queries before
- * its zones. See docs/develop/dns-backends.md; modules/hosts is an example.
+ * its zones. See docs/develop/dns-backends.md; modules/dns/hosts is an example.
  *
  * A filter outside of hivemind is a shared object that exports
  *

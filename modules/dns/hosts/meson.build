@@ -1,5 +1,4 @@
-module = {
+plugin = {
   'sources': files('hosts_backend.c', 'hosts_table.c'),
-  'exports': ['dns_filter'],
-  'runs_in_node': false,
+  'is_loadable': true,
 }

@@ -124,7 +124,7 @@ def test_every_page_is_a_topic():
 def test_module_pages():
     """The README of each module that was built is a topic."""
     for module in (BUILD / "modules").glob("*.so"):
-        if (ROOT / "modules" / module.stem / "README.md").exists():
+        if any(ROOT.glob(f"modules/**/{module.stem}/README.md")):
             assert "Examples" in read_help(f"module-{module.stem}"), module
     assert read_help("module-auth", "configuration").startswith("Configuration\n")
 

@@ -44,7 +44,8 @@ def check_settings_are_refused(tree, names):
                 node = cluster.add(name, 9610, "dns", "join: [127.0.0.1]\n" + example)
                 with use_program_of(tree):
                     result = hivemind("check-config", node.file)
-                assert result.returncode == 2 and f"requires the plugin '{name}'" in result.stderr, result
+                error = f"{name}.so" if "- plugin:" in example else f"requires the plugin '{name}'"
+                assert result.returncode == 2 and error in result.stderr, result
 
 
 def use_program_of(tree):

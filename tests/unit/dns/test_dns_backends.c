@@ -1,5 +1,5 @@
 /* Tests how the DNS server turns the result of a backend's `lookup` hook into a response.
- * modules/hosts/tests runs a real backend in a node. */
+ * modules/dns/hosts/tests runs a real backend in a node. */
 #include "core/base/memory.h"
 #include "tests/unit/dns/dns_fixture.h"
 #include "tests/unit/test.h"
