@@ -459,7 +459,7 @@ def test_few_privileges(nginx, cluster, ports):
 
 def test_large_table(nginx, cluster, ports):
     """It grows with the cluster, and a removal is a change like any other."""
-    many = " ".join(f"s{i} {ports[1]} {'.'.join([f'{i:060}'] * 4)}" for i in range(120))
+    many = " ".join(f"s{i} {ports[1]} {'.'.join([f'n{i:059}'] * 4)}" for i in range(120))
     cluster.publish(f"web {ports[0]} shop.example {many}")
     until("all are there", lambda: len(nginx.status()["services"]) == 121)
     follows(nginx, cluster, ports[1])
