@@ -42,6 +42,9 @@ struct hm_feeder_sink {
     /* Called when a table has changed and the routing table is current (hm_writer_current), to
      * save both tables. */
     void (*changed)(void *context);
+    /* Called before the node loads its data directory, which blocks the loop. The node starts again
+     * when its address changes. */
+    void (*starts)(void);
     void (*log)(void *context, enum hm_log_level level, const char *line);
 };
 

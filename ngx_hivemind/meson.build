@@ -13,7 +13,7 @@ nginx_node_lib = static_library('hm_ngx_node', https_node_sources, 'local_config
 
 # The files that are compiled against a particular nginx, either below or by nginx's own build.
 nginx_http_names = ['https/certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control_socket.c', 'ngx_hivemind_master.c',
-  'ngx_hivemind_saved_table.c', 'ngx_hivemind_core_module.c', 'ngx_hivemind_node.c', 'ngx_hivemind_stream_check.c',
+  'ngx_hivemind_saved_table.c', 'ngx_hivemind_core_module.c', 'ngx_hivemind_node.c', 'ngx_hivemind_stream_check.c', 'ngx_hivemind_watchdog.c',
   'ngx_hivemind_config_tree.c', 'ngx_hivemind_local_items.c', 'ngx_hivemind_upstream.c', 'https/ngx_http_hivemind_certificates.c',
   'ngx_http_hivemind_backend_tls.c', 'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_scheme.c', 'ngx_http_hivemind_site_rules.c',
   'ngx_http_hivemind_response_headers.c', 'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c',

@@ -10,6 +10,7 @@
  * a rolled-back upgrade. On such a fork, the master sends itself SIGCONT, which nginx does not use.
  * The signal is delivered when the master next waits for signals. */
 #include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/ngx_hivemind_watchdog.h"
 
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -80,6 +81,13 @@ static void keep_hidden(void)
     (void)syscall(SYS_seccomp, SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_SPEC_ALLOW, &filter);
 }
 
+static void prepare_fork(void)
+{
+    if (is_for_child() && is_for_node()) {
+        ngx_hivemind_watchdog_reset();
+    }
+}
+
 /* Runs after fork. Drops the node's secrets in every other child while it is still root, so that
  * they are never exposed under the worker user. */
 static void in_child(void)
@@ -91,6 +99,7 @@ static void in_child(void)
         close(ngx_hivemind_certificates.fd);
         ngx_hivemind_table.fd = ngx_hivemind_certificates.fd = -1;
         ngx_hivemind_keep_sockets(current, false);
+        ngx_hivemind_watchdog_detach();
         keep_hidden();
     }
 }
@@ -122,6 +131,7 @@ static ngx_process_t *find_node(void)
 
 static void start_node(ngx_cycle_t *cycle)
 {
+    ngx_hivemind_watchdog_start(run_node, cycle->log);
     starting = true;
     ngx_pid_t pid = ngx_spawn_process(cycle, run_node, current, title, NGX_PROCESS_RESPAWN);
     starting = false;
@@ -175,8 +185,9 @@ void ngx_hivemind_begin(struct ngx_hivemind_conf *conf)
     sigfillset(&wake.sa_mask);
     sigemptyset(&blocked);
     sigaddset(&blocked, SIGCONT);
+    sigaddset(&blocked, NGX_HIVEMIND_WATCHDOG_SIGNAL);
     if ((title == NULL && ((title = strdup("hivemind node")) == NULL ||
-                           pthread_atfork(NULL, in_master, in_child) != 0)) ||
+                           pthread_atfork(prepare_fork, in_master, in_child) != 0)) ||
         sigprocmask(SIG_BLOCK, &blocked, NULL) != 0 || sigaction(SIGCONT, &wake, NULL) != 0) {
         ngx_log_error(NGX_LOG_EMERG, conf->cycle->log, ngx_errno,
                       "hivemind: cannot start the node");
@@ -197,6 +208,7 @@ void ngx_hivemind_end(struct ngx_hivemind_conf *conf)
         ngx_write_channel(node->channel[0], &leave, sizeof leave, conf->cycle->log);
     }
     (void)signal(SIGCONT, SIG_DFL);
+    ngx_hivemind_watchdog_stop();
     hm_table_close(&ngx_hivemind_table);
     hm_table_close(&ngx_hivemind_certificates);
     if (ngx_hivemind_counts) {

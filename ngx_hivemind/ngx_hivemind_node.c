@@ -7,6 +7,7 @@
 #include "core/io/process.h"
 #include "ngx_hivemind/feeder.h"
 #include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/ngx_hivemind_watchdog.h"
 #include "ngx_hivemind/table_file_format.h"
 
 #include <dirent.h>
@@ -377,6 +378,7 @@ static void start_feeder(struct ngx_hivemind_conf *conf, int lock)
     static const struct hm_feeder_sink sink = {.writer = &node.writer,
                                                .certificates = &node.certificates,
                                                .changed = on_changed,
+                                               .starts = ngx_hivemind_watchdog_extend,
                                                .log = log_line};
     struct hm_feeder_config config = {
         .name = conf->name,
@@ -449,6 +451,7 @@ static void on_start(void *user)
     if (node.broken) {
         exit(1);
     }
+    ngx_hivemind_watchdog_extend();
     enum hm_status status = HM_OK;
     if (node.writer.table == NULL) {
         status = hm_writer_open(&node.writer, &ngx_hivemind_table);
@@ -502,6 +505,7 @@ void ngx_hivemind_run(struct ngx_hivemind_conf *conf)
         uv_signal_init(&node.loop, &node.signals[i]);
         uv_signal_start(&node.signals[i], on_signal, ends[i]);
     }
+    ngx_hivemind_watchdog_attach(&node.loop);
     node.channel = hm_watch_open(&node.loop, ngx_channel, HM_WATCH_READ, on_command, NULL);
     node.file_retry = hm_timer_open(&node.loop, on_file_retry, NULL);
     node.start = hm_timer_open(&node.loop, on_start, conf);

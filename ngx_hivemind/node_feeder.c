@@ -372,6 +372,7 @@ static const struct hm_module role = {
 static void on_starts(void *context)
 {
     struct hm_feeder *feeder = context;
+    feeder->sink.starts();
     feeder->ready = false;
     hm_writer_current(feeder->sink.writer, false);
     hm_timer_set(feeder->late, LATE_MS);

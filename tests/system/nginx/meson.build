@@ -33,6 +33,8 @@ if nginx_module
      'suite': 'plain', 'timeout': 180, 'priority': 1},
     {'name': 'nginx_orders', 'script': files('nginx_cluster.py'), 'args': [ngx_hivemind, one_node, hivemind, 'orders'],
      'suite': 'plain', 'timeout': 300, 'priority': 1},
+    {'name': 'nginx_watchdog', 'script': files('nginx_watchdog.py'), 'args': [nginx_line_module],
+     'suite': 'plain_full', 'timeout': 180},
     {'name': 'nginx_revoked', 'script': files('nginx_revoked.py'), 'args': [ngx_hivemind], 'suite': 'plain_full',
      'timeout': 600},
   ]
