@@ -16,6 +16,7 @@
 #include "core/io/process.h"
 #include "core/io/socket_handover.h"
 #include "core/io/systemd_notify.h"
+#include "core/io/systemd_watchdog.h"
 #include "core/io/text_file.h"
 #include "core/io/token_file.h"
 
@@ -45,6 +46,7 @@ struct run {
     uv_loop_t *loop;
     uv_signal_t signals[SIGNAL_COUNT];
     uv_timer_t start;
+    struct hm_watchdog *watchdog;
     struct hm_log log;
     struct hm_loader loader;
     struct hm_control_sides control_sides;
@@ -77,6 +79,7 @@ static void on_starts(void *context)
 {
     struct run *run = context;
     run->has_started = true;
+    hm_watchdog_extend(run->watchdog);
 }
 
 static void on_log(void *context, enum hm_log_level level, struct hm_bytes line)
@@ -494,6 +497,7 @@ static void close_loop(struct run *run)
         uv_close((uv_handle_t *)&run->signals[i], NULL);
     }
     uv_close((uv_handle_t *)&run->start, NULL);
+    hm_watchdog_close(run->watchdog);
     for (int i = 0; i < 100 && uv_run(run->loop, UV_RUN_NOWAIT) != 0; i++) {
     }
     uv_loop_close(run->loop);
@@ -504,6 +508,7 @@ static int run_node(struct run *run)
     int code;
     run->loop = uv_default_loop(); /* reuses the previous run's loop if that could not be closed */
     watch_signals(run);
+    run->watchdog = hm_watchdog_open(run->loop);
     uv_timer_init(run->loop, &run->start);
     run->start.data = run;
     uv_timer_start(&run->start, on_start_over, START_MS, 0);
