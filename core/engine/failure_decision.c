@@ -333,6 +333,60 @@ static void decide_inquiry(struct hm_failure_decision *decision, hm_ms now,
     inquiry->decided = gone;
 }
 
+/* ---- the grace period ---- */
+
+/* Sends the suspicion to its target. If the target's process has crashed, its machine refuses the
+ * datagram, and the caller of this engine denies the grace period. */
+static void probe_for_crash(struct hm_failure_decision *decision,
+                            const struct hm_failure_decision_inquiry *inquiry)
+{
+    send_suspect(decision, &inquiry->target, inquiry, &decision->config.self, true);
+}
+
+/* The additional round lets the observers reach a target that returns at the end of the period. */
+static void start_grace(struct hm_failure_decision *decision, hm_ms now,
+                        struct hm_failure_decision_inquiry *inquiry)
+{
+    inquiry->grace = HM_FAILURE_GRACE_STARTED;
+    inquiry->reported_until = now + decision->config.grace_ms + ANSWER_MS;
+    probe_for_crash(decision, inquiry);
+}
+
+/* Makes the observers probe and report again. Substitutes and control nodes do that only on
+ * request, so their reports would expire before the grace period ends. */
+static void refresh_reports(struct hm_failure_decision *decision,
+                            const struct hm_failure_decision_inquiry *inquiry)
+{
+    const struct hm_id none = {{0}};
+    HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
+        if (voice->response != ALIVE) {
+            send_suspect(decision, &voice->peer, inquiry, &none, false);
+        }
+    }
+}
+
+static void end_grace(struct hm_failure_decision_inquiry *inquiry, enum hm_failure_grace next)
+{
+    if (inquiry->grace == HM_FAILURE_GRACE_STARTED) {
+        inquiry->reported_until = 0;
+    }
+    inquiry->grace = next;
+}
+
+void hm_failure_decision_deny_grace(struct hm_failure_decision *decision, hm_ms now,
+                                    const struct hm_id *target)
+{
+    struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, target);
+    if (!inquiry) {
+        return;
+    }
+    if (inquiry->grace == HM_FAILURE_GRACE_STARTED && inquiry->decided) {
+        hm_ms *since = batch_time_of(decision, inquiry);
+        *since = hm_min(now, *since);
+    }
+    end_grace(inquiry, HM_FAILURE_GRACE_DENIED);
+}
+
 /* ---- messages ---- */
 
 static bool may_report(struct hm_failure_decision *decision, const struct hm_id *target,
@@ -402,6 +456,9 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
     inquiry->doubted = inquiry->doubted || report->gone;
     inquiry->disputed = inquiry->disputed || !report->gone;
     decide_inquiry(decision, now, inquiry);
+    if (!report->gone && !inquiry->decided) {
+        end_grace(inquiry, HM_FAILURE_GRACE_UNUSED); /* the next pause gets a full period */
+    }
     if (count_voices(inquiry, GONE) + count_voices(inquiry, QUERIED) +
             count_voices(inquiry, LOOKING) ==
         0) {
@@ -496,6 +553,10 @@ static void review_inquiry(struct hm_failure_decision *decision, hm_ms now, size
     if (now >= inquiry->round_at) {
         inquiry->round_at = now + ANSWER_MS;
         inquiry->rounds = (uint8_t)(inquiry->rounds < UINT8_MAX ? inquiry->rounds + 1 : UINT8_MAX);
+        if (inquiry->grace == HM_FAILURE_GRACE_STARTED) {
+            probe_for_crash(decision, inquiry);
+            refresh_reports(decision, inquiry);
+        }
     }
     query_observers(decision, now, inquiry, &none);
     decide_inquiry(decision, now, inquiry);
@@ -620,6 +681,9 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
     HM_EACH(decision->inquiries, decision->count, inquiry) {
         if (!inquiry->decided) {
             continue;
+        }
+        if (decision->config.grace_ms && inquiry->grace == HM_FAILURE_GRACE_UNUSED) {
+            start_grace(decision, now, inquiry);
         }
         if (now >= inquiry->reported_until && count < most) {
             inquiry->reported_until = now + REPORT_AGAIN_MS;

@@ -9,6 +9,9 @@
  * One machine can admit many members, so observers are grouped into families. Reports from a
  * single family cannot remove a member; the leader also consults the control nodes.
  *
+ * With a grace period, each batch of decisions is postponed, and the observers keep probing. A
+ * member that responds in time, such as a virtual machine after a pause, is not removed.
+ *
  * SEND: suspect. hm_failure_decision_gone returns the members to remove. */
 #pragma once
 
@@ -19,6 +22,7 @@
 struct hm_failure_decision_config {
     struct hm_id self;
     uint32_t gone_max; /* maximum members removed per batch; at least 1 */
+    hm_ms grace_ms;    /* how long the removal of an unresponsive member is postponed */
     void *context;
     /* Writes up to `most` distinct observers of `target`: on each ring, the nearest predecessor
      * for which `is_live` is true. Returns the count. */
@@ -44,6 +48,12 @@ struct hm_failure_decision_voice {
     hm_ms at;         /* time of the last response or request */
 };
 
+enum hm_failure_grace {
+    HM_FAILURE_GRACE_UNUSED,
+    HM_FAILURE_GRACE_STARTED, /* the removal was postponed by setting `reported_until` */
+    HM_FAILURE_GRACE_DENIED,  /* the member's process is known to have exited */
+};
+
 /* An investigation into whether one member has failed. */
 struct hm_failure_decision_inquiry {
     struct hm_peer target;
@@ -56,6 +66,7 @@ struct hm_failure_decision_inquiry {
     bool doubted;    /* an observer's probe of the target failed */
     bool disputed;   /* an observer found the target alive */
     bool decided;    /* enough observers report the target as gone */
+    enum hm_failure_grace grace;
     hm_ms opened_at;
     hm_ms next_at;        /* time of the next review */
     hm_ms round_at;       /* end of the current round */
@@ -88,6 +99,10 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
  * with the member before. */
 bool hm_failure_decision_was_seen(const struct hm_failure_decision *decision,
                                   const struct hm_id *target);
+/* Ends or prevents the grace period of a member whose process is known to have exited. The removal
+ * still requires the observers' reports. Does nothing if there is no inquiry about the member. */
+void hm_failure_decision_deny_grace(struct hm_failure_decision *decision, hm_ms now,
+                                    const struct hm_id *target);
 /* Closes the inquiry about a member that rejoined, left or was removed. */
 void hm_failure_decision_forget(struct hm_failure_decision *decision, const struct hm_id *target);
 

@@ -786,6 +786,10 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
     }
     if (member->state == HM_SWIM_STATE_GONE || member->lossy) {
         hm_swim_notify(swim, HM_SWIM_GONE, member); /* repeat the report on request */
+        if (member->state == HM_SWIM_STATE_GONE) {
+            member->urgent_at = now; /* the member may be back, and regular probes are rare now */
+            hm_swim_plan(swim);
+        }
         return;
     }
     hm_ms due = hm_swim_state_due(member);

@@ -85,6 +85,8 @@ struct hm_node_config {
     /* How long failed hosts stay in service after a mass failure; 0 means the default, 30 s. The
      * leader's value applies. */
     hm_ms removal_brake_ms;
+    /* How long the removal of an unresponsive member is postponed. The leader's value applies. */
+    hm_ms unresponsive_grace_ms;
     /* Lower bound for the boot number: the current time in seconds. A node whose data directory
      * was rolled back then still gets a higher number than all earlier boots. 0: boot numbers
      * are only incremented. */

@@ -18,6 +18,11 @@ static const struct hm_conf_key keys[] = {
      .help = "how long the instances of failed hosts stay in DNS, marked as suspect, when three or "
              "more hosts that run more than half of a service fail within 10 s; the leader's "
              "setting applies"},
+    {"unresponsive_grace", HM_CONF_DURATION, .fallback = "0s", .min = 0, .max = 600000,
+     .help =
+         "how long a node that does not respond, such as a paused virtual machine, remains a "
+         "member after its failure is detected; its instances are marked as suspect meanwhile. "
+         "A node whose process has crashed is removed immediately. The leader's setting applies"},
 };
 
 static const struct hm_conf_schema schema = {keys, sizeof keys / sizeof *keys,

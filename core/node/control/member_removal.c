@@ -80,14 +80,16 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
 static void start_failures(struct hm_node *node)
 {
     node->member_removal->started_at = node->now;
-    hm_failure_decision_init(&node->member_removal->decision,
-                             &(struct hm_failure_decision_config){.self = node->id,
-                                                                  .gone_max = BATCH_MAX,
-                                                                  .context = node,
-                                                                  .observers = list_observers,
-                                                                  .controls = list_control_nodes,
-                                                                  .member = find_member,
-                                                                  .family = find_family});
+    hm_failure_decision_init(
+        &node->member_removal->decision,
+        &(struct hm_failure_decision_config){.self = node->id,
+                                             .gone_max = BATCH_MAX,
+                                             .grace_ms = node->config.unresponsive_grace_ms,
+                                             .context = node,
+                                             .observers = list_observers,
+                                             .controls = list_control_nodes,
+                                             .member = find_member,
+                                             .family = find_family});
 }
 
 /* Returns the report in an observer's message. A suspicion is also treated as a report. */
@@ -195,6 +197,16 @@ static void forget_stop_before_restart(struct hm_node *node, const struct hm_rep
               !hm_id_equal(&one->id, &report->target) || one->boot >= report->incarnation >> 32);
 }
 
+/* Returns true if the member has announced a graceful stop, and has not restarted since. */
+static bool has_stopped(const struct hm_node *node, const struct hm_id *id)
+{
+    const struct hm_member_removal *removal = node->member_removal;
+    const struct hm_member *member = hm_members_find(&node->view->members, id);
+    const struct hm_announced_stop *stop =
+        HM_FIND(removal->stops, removal->stop_count, one, hm_id_equal(&one->id, id));
+    return member && stop && node->now < stop->until && stop->boot >= member->boot;
+}
+
 void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message)
 {
@@ -222,6 +234,18 @@ void hm_member_removal_on_report(struct hm_node *node, const struct hm_sender *s
     }
     forget_stop_before_restart(node, &report);
     hm_failure_decision_input(&node->member_removal->decision, node->now, &sender->peer, message);
+    if (has_stopped(node, &report.target)) {
+        hm_failure_decision_deny_grace(&node->member_removal->decision, node->now, &report.target);
+    }
+}
+
+/* A machine that refuses packets is running, so its node has crashed and is not paused. */
+static void note_refusal(struct hm_node *node, const struct hm_addr *,
+                         const struct hm_member *member)
+{
+    if (member) {
+        hm_failure_decision_deny_grace(&node->member_removal->decision, node->now, &member->id);
+    }
 }
 
 void hm_member_removal_note_stop(struct hm_node *node, const struct hm_member_stops *stop)
@@ -235,16 +259,6 @@ void hm_member_removal_note_stop(struct hm_node *node, const struct hm_member_st
             .boot = stop->incarnation >> 32,
             .until = node->now + stop->grace_s * 1000u + STOP_REMOVAL_MS};
     }
-}
-
-/* Returns true if the member has announced a graceful stop, and has not restarted since. */
-static bool has_stopped(const struct hm_node *node, const struct hm_id *id)
-{
-    const struct hm_member_removal *removal = node->member_removal;
-    const struct hm_member *member = hm_members_find(&node->view->members, id);
-    const struct hm_announced_stop *stop =
-        HM_FIND(removal->stops, removal->stop_count, one, hm_id_equal(&one->id, id));
-    return member && stop && node->now < stop->until && stop->boot >= member->boot;
 }
 
 /* Moves the members that stopped gracefully to the start of the list, and returns their number. */
@@ -262,14 +276,10 @@ static uint32_t move_stopped_first(const struct hm_node *node, struct hm_node_re
     return stopped;
 }
 
-/* Sends the engine's queries to the observers, and proposes the removals that the engine has
- * decided. */
-static void pump_failures(struct hm_node *node)
+/* Proposes the removals that the engine has decided. */
+static void propose_removals(struct hm_node *node)
 {
     struct hm_failure_decision *decision = &node->member_removal->decision;
-    struct hm_effect effect;
-    while (hm_io_queue_send_effects(node, &decision->outbox, &effect)) {
-    }
     if (!hm_node_is_leader(node) || node->now < hm_failure_decision_deadline(decision)) {
         return;
     }
@@ -286,6 +296,14 @@ static void pump_failures(struct hm_node *node)
                               .brake_ms = (uint32_t)node->config.removal_brake_ms));
     /* If the proposal is lost, observers report the failures again. */
     (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
+}
+
+static void pump_failures(struct hm_node *node)
+{
+    struct hm_effect effect;
+    propose_removals(node);
+    while (hm_io_queue_send_effects(node, &node->member_removal->decision.outbox, &effect)) {
+    }
 }
 
 /* There can be thousands of reserved virtual hosts, so they are checked less often. */
@@ -369,6 +387,7 @@ const struct hm_subsystem hm_subsystem_member_removal = {
     .size = sizeof(struct hm_member_removal),
     .start = start_failures,
     .needs = HM_NEEDS_LEAD,
+    .refused = note_refusal,
     .tick = tick_failures,
     .deadline = failures_deadline,
     .pump = pump_failures,

@@ -28,6 +28,7 @@ unit_tests += [
   ['secure_services', files('test_secure_services.c'), [node_cluster]],
   ['secure_views', files('test_secure_views.c'), [node_cluster]],
   ['service_rules', files('test_service_rules.c'), [node_cluster]],
+  ['unresponsive_grace', files('test_unresponsive_grace.c'), [node_cluster]],
 ]
 
 if get_option('b_sanitize') == 'none'
