@@ -35,6 +35,7 @@ static const struct builtin_check {
     {"voters", hm_check_voters},
     {"split-brain", hm_check_rivals},
     {"membership", hm_check_joined},
+    {"pauses", hm_check_pauses},
     {"disk-latency", hm_check_disk_latency},
     {"autostart", hm_check_enabled},
     {"clock", hm_check_clock},

@@ -182,8 +182,9 @@ hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory
     hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_dns_port,
     hm_check_running, hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp,
     hm_check_tcp, hm_check_mtu, hm_check_fenced, hm_check_voters, hm_check_rivals, hm_check_joined,
-    hm_check_disk_latency, hm_check_enabled, hm_check_clock, hm_check_reload, hm_check_descriptors,
-    hm_check_signatures, hm_check_zones, hm_check_transfers, hm_check_parent_zones,
-    hm_check_releases, hm_check_nginx_module, hm_check_nginx_configuration, hm_check_nginx_running,
-    hm_check_nginx_loaded, hm_check_nginx_connections, hm_check_nginx_files, hm_check_resolver,
-    hm_check_services, hm_check_certificates, hm_check_exposed_backends, hm_check_backups;
+    hm_check_pauses, hm_check_disk_latency, hm_check_enabled, hm_check_clock, hm_check_reload,
+    hm_check_descriptors, hm_check_signatures, hm_check_zones, hm_check_transfers,
+    hm_check_parent_zones, hm_check_releases, hm_check_nginx_module, hm_check_nginx_configuration,
+    hm_check_nginx_running, hm_check_nginx_loaded, hm_check_nginx_connections, hm_check_nginx_files,
+    hm_check_resolver, hm_check_services, hm_check_certificates, hm_check_exposed_backends,
+    hm_check_backups;

@@ -16,6 +16,7 @@ module = {
     'neighbours.c',
     'network.c',
     'node_discovery.c',
+    'pauses.c',
     'process.c',
     'services.c',
     '../../dns_processor/admin/parent_zone_check.c',

@@ -8,6 +8,7 @@ system_tests += [
   {'name': 'control', 'script': files('test_control.py')},
   {'name': 'events', 'script': files('test_events.py')},
   {'name': 'lite', 'script': files('test_lite.py')},
+  {'name': 'liveness', 'script': files('test_liveness.py')},
   {'name': 'metrics', 'script': files('test_metrics.py')},
   {'name': 'partition', 'script': files('test_partition.py'), 'priority': 1},
   {'name': 'problems', 'script': files('test_problems.py')},
