@@ -274,6 +274,23 @@ def test_root_follows_no_link_at_shutdown():
         assert not (place / "nologin").exists()
 
 
+def test_shutdown_logs_no_error_for_a_node_without_services():
+    """The unit drains every node of the machine, but a node without the host role has nothing to drain."""
+    stop = re.search(r"^ExecStop=[^/]*(.*)$", (ROOT / "systemd/hivemind.service.in").read_text(), re.M)[1]
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
+        until("c1 is ready", node.is_healthy)
+        (cluster.dir / "hivemind").mkdir()
+        os.link(node.socket, cluster.dir / "hivemind/c1.sock")
+        (cluster.dir / "hivemind/broken.sock").touch()
+        (cluster.dir / "systemctl").write_text("#!/bin/sh\necho stopping\n")
+        (cluster.dir / "systemctl").chmod(0o755)
+        command = stop.replace("%t", str(cluster.dir)).replace("@bindir@/hivemind", str(HIVEMIND)).replace("$$", "$")
+        output = subprocess.run(["sh", "-c", command], env={**ENVIRONMENT, "PATH": f"{cluster.dir}:{os.environ['PATH']}"},
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False).stdout
+        assert "broken.sock" in output and "node c1" not in output and "not found" not in output, output
+
+
 def test_the_daemon_is_meant_while_it_is_down():
     """Where /etc/hivemind has a daemon's file nobody means nginx's node, or another daemon, instead."""
     needs("mounts")
