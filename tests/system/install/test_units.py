@@ -45,6 +45,19 @@ def served(host):
     return {line.split()[0] for line in lines if re.search(r" yes( |$)", line)}
 
 
+def test_watchdog():
+    """systemd restarts a hung node."""
+    with machine.Machine("web", "10.9.0.5") as web:
+        prepare(web)
+        web.write(FILE, FOUNDER)
+        assert "\nWatchdogSec=" in web.run("systemctl cat hivemind").stdout
+        web.run("mkdir -p /etc/systemd/system/hivemind.service.d")
+        web.write("/etc/systemd/system/hivemind.service.d/watchdog.conf", "[Service]\nWatchdogSec=3s\n")
+        web.run("systemctl daemon-reload; systemctl start hivemind; kill -STOP $(systemctl show -P MainPID hivemind)")
+        until("the node is restarted", lambda: int(web.run("systemctl show -P NRestarts hivemind").stdout) > 0)
+        until("the node is healthy", lambda: web.run("hivemind status", check=False).returncode == 0)
+
+
 def test_boot():
     """The machine's boot ends while the control plane is away; then the node is ready when it is a member."""
     with machine.Machine("web", "10.9.0.5") as web:
