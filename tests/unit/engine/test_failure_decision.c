@@ -292,3 +292,18 @@ TEST(test_the_last_two_observers_are_enough, begin, end)
     }
     assert_int_equal(gone(world), 1);
 }
+
+TEST(test_the_leader_probes_for_a_crash_when_the_grace_period_starts, begin, end)
+{
+    struct world *world = *given;
+    struct hm_peer target = peer_of(20);
+    world->verdict.config.grace_ms = 10000;
+    for (size_t i = 12; i < 20; i++) {
+        report(world, i, 20, true);
+    }
+    assert_int_equal(gone(world), 0);
+    note_asked(world);
+    assert_int_equal(world->requested[20][20], 1);
+    hm_failure_decision_deny_grace(&world->verdict, world->now, &target.id);
+    assert_int_equal(gone(world), 1);
+}

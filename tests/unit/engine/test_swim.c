@@ -801,3 +801,22 @@ TEST(test_brief_to_those_who_know_us)
     assert_int_equal(ping.ping.wants, 2);
     hm_swim_fini(&swim);
 }
+
+/* A temporary member has no regular probes that would reveal the end of a pause. */
+TEST(test_an_inquiry_probes_a_member_that_was_reported_gone)
+{
+    struct hm_swim swim;
+    const struct hm_suspect inquiry = {
+        .target = {{2}}, .target_addr = {.family = 4, .ip = {10, 0, 0, 2}, .port = 9610}};
+    hm_ms now = 1000;
+    hm_swim_init(&swim, &(struct hm_swim_config){.self.id = {{1}}, .incarnation = BOOT(1)}, 1);
+    hm_swim_inquire(&swim, now, &inquiry);
+    for (; now < 6000; now++) {
+        hm_swim_tick(&swim, now);
+    }
+    assert_int_equal(hm_swim_state(&swim, &inquiry.target), HM_SWIM_STATE_GONE);
+    hm_swim_inquire(&swim, now, &inquiry);
+    hm_swim_tick(&swim, now);
+    assert_true(hm_swim_find(&swim, &inquiry.target)->probe.active);
+    hm_swim_fini(&swim);
+}
