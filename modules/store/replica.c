@@ -9,14 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A replica whose clock is further ahead than this is rejected, because its writes would always
- * win. */
-#define AHEAD_MS 300000u
-
 /* Larger changes are announced without values, and the peers pull them page by page. Peers pull
  * every second, so a slower push would transfer the rows twice. */
 #define PUSH_BYTES         (128u << 10)
-#define SAMPLE_ROWS        16u    /* rows whose versions such an announcement contains */
+#define VERSION_BYTES      36u    /* encoded size of a cell without its name and value */
 #define DISPUTE_MS         2000u  /* longer than a writer waits for acknowledgments */
 #define CONTACT_TIMEOUT_MS 10000u /* time without contact until a peer is offline */
 #define NAMED_BYTES        200u   /* maximum bytes of a key shown in an error */
@@ -49,7 +45,7 @@ static void observe_time(struct hm_store_replica *replica, const struct hm_store
 static int64_t common_ms(const struct hm_store_replica *replica, uint64_t now_ms)
 {
     uint64_t seen_ms = HM_STORE_MS(replica->last);
-    return (int64_t)(seen_ms <= now_ms + AHEAD_MS ? hm_max(now_ms, seen_ms) : now_ms);
+    return (int64_t)(seen_ms <= now_ms + HM_STORE_AHEAD_MS ? hm_max(now_ms, seen_ms) : now_ms);
 }
 
 /* Returns true if a peer's timestamp comes from a clock that is far ahead. Timestamps already
@@ -58,7 +54,7 @@ static int64_t common_ms(const struct hm_store_replica *replica, uint64_t now_ms
  * ahead, or if this replica is empty or must resynchronize. */
 static bool is_ahead(struct hm_store_replica *replica, uint64_t time, uint64_t now_ms)
 {
-    uint64_t most = hm_max(now_ms, HM_STORE_MS(replica->last)) + AHEAD_MS;
+    uint64_t most = hm_max(now_ms, HM_STORE_MS(replica->last)) + HM_STORE_AHEAD_MS;
     bool is_alone = replica->has.sum && !replica->must_copy;
     HM_EACH(replica->others, replica->other_count, other) {
         if (other->number == HM_STORE_NUMBER(time)) {
@@ -430,7 +426,7 @@ enum hm_status hm_store_replica_prepare_write(struct hm_store_replica *replica, 
                                               bool is_synchronized)
 {
     /* The peers would reject this replica if it adopted a later timestamp. */
-    uint64_t plausible = HM_STORE_TIME(now_ms + AHEAD_MS);
+    uint64_t plausible = HM_STORE_TIME(now_ms + HM_STORE_AHEAD_MS);
     if (order->after <= plausible) {
         replica->last = hm_max(replica->last, order->after);
     }
@@ -466,23 +462,32 @@ void hm_store_replica_find_bases(struct hm_store_replica *replica,
     }
 }
 
-/* Reduces a push to an announcement, which a receiver never applies. The versions of the oldest
- * changes remain, so that the receiver can verify that its pull has stored them. */
+/* Reduces a push to an announcement, which a receiver never applies. The versions of the changes
+ * remain, oldest first, so that the receiver can verify that its pull has stored them. If they do
+ * not all fit, the last row has no key, and holds the oldest omitted version. */
 static void reduce_to_announcement(struct hm_store_push *push, struct hm_arena *arena)
 {
-    struct hm_store_row *samples = hm_arena_alloc(arena, SAMPLE_ROWS, sizeof *samples);
-    struct hm_store_cell *cells = hm_arena_alloc(arena, SAMPLE_ROWS, sizeof *cells);
+    struct hm_store_row *rows = hm_arena_alloc(arena, push->rows_count, sizeof *rows);
     uint32_t count = 0;
+    size_t bytes = 0;
     HM_EACH(push->rows, push->rows_count, row) {
-        if (row->cells_count && count < SAMPLE_ROWS) {
-            cells[count] = row->cells[0];
-            cells[count].value = (struct hm_bytes){0};
-            samples[count] = (struct hm_store_row){row->key, &cells[count], 1};
-            count++;
+        if (row->cells_count == 0 || bytes > PUSH_BYTES) {
+            continue;
         }
+        /* The head of a put stands for the whole row. */
+        uint32_t cell_count = row->cells[0].row == row->cells[0].time ? 1 : row->cells_count;
+        struct hm_store_cell *cells = hm_arena_alloc(arena, cell_count, sizeof *cells);
+        bytes += row->key.size;
+        for (uint32_t i = 0; i < cell_count; i++) {
+            cells[i] = row->cells[i];
+            cells[i].value = (struct hm_bytes){0};
+            bytes += cells[i].name.size + VERSION_BYTES;
+        }
+        rows[count++] = bytes <= PUSH_BYTES ? (struct hm_store_row){row->key, cells, cell_count}
+                                            : (struct hm_store_row){{0}, cells, 1};
     }
     push->after = push->time;
-    push->rows = samples;
+    push->rows = rows;
     push->rows_count = count;
 }
 
@@ -552,6 +557,9 @@ static bool apply_row_changes(struct hm_store_replica *replica, uint64_t now_ms,
 static bool lacks_covered_change(struct hm_store_replica *replica,
                                  const struct hm_store_row *changes, uint64_t known)
 {
+    if (changes->key.size == 0) { /* omitted versions: a pull skips only stable timestamps */
+        return changes->cells_count && changes->cells[0].time <= replica->has.stable;
+    }
     if (!HM_FIND(changes->cells, changes->cells_count, cell, cell->time <= known)) {
         return false;
     }
@@ -757,10 +765,10 @@ void hm_store_replica_unanswered(struct hm_store_replica *replica)
 
 void hm_store_replica_refused(struct hm_store_replica *replica, uint64_t now_ms)
 {
-    bool was_ahead = HM_STORE_MS(replica->last) > now_ms + AHEAD_MS;
+    bool was_ahead = HM_STORE_MS(replica->last) > now_ms + HM_STORE_AHEAD_MS;
     /* The local clock is not at fault if a peer is also ahead. */
     for (size_t i = 0; i < replica->other_count; i++) {
-        was_ahead &= HM_STORE_MS(replica->others[i].reported) <= now_ms + AHEAD_MS;
+        was_ahead &= HM_STORE_MS(replica->others[i].reported) <= now_ms + HM_STORE_AHEAD_MS;
     }
     hm_store_replica_unanswered(replica);
     replica->must_copy |= was_ahead;

@@ -6,6 +6,10 @@
 
 #include "modules/store/version_vector.h"
 
+/* A replica whose clock is further ahead than this is rejected, because its writes would always
+ * win. */
+#define HM_STORE_AHEAD_MS 300000u
+
 /* The maximum number of writers in a vector of bases. Receivers must enforce this limit. */
 #define HM_STORE_BASES_MAX 64u
 

@@ -247,7 +247,7 @@ TEST(test_a_round_has_more_rows_than_a_push_takes)
                          HM_OK);
     }
     assert_true(hm_store_replica_push(&pair.replicas[0], &pair.pushes[0]) &&
-                pair.pushes[0].size < 1000);
+                pair.pushes[0].size <= 128u << 10);
     assert_int_equal(hm_store_replica_commit(&pair.replicas[0], pair.now_ms), HM_OK);
     end_pair(&pair);
 }
@@ -816,4 +816,31 @@ TEST(test_a_push_that_is_stored_or_superseded_is_acknowledged)
                &(struct hm_store_change){.what = HM_STORE_DELETE, .key = hm_bytes_of_text("row")});
     assert_int_equal(deliver_push(&pair), HM_OK);
     end_pair(&pair);
+}
+
+/* Only the last row of a large write is missing, because the receiver has replaced the other row.
+ */
+TEST(test_every_row_of_an_announcement_is_verified)
+{
+    static const uint32_t counts[] = {100, 5000}; /* all versions fit, or only the oldest */
+    HM_EACH(counts, HM_COUNT(counts), count) {
+        struct pair pair;
+        HM_LOCAL(hm_buf, json);
+        HM_LOCAL(hm_buf, why);
+        begin_pair(&pair);
+        assert_false(pull(&pair, NULL));
+        struct hm_store_change change = {.what = HM_STORE_DELETE, .key = hm_bytes_of_text("old")};
+        struct hm_store_write write = {.changes = &change, .changes_count = 1};
+        for (uint32_t i = 0; i < *count; i++) {
+            assert_int_equal(hm_store_replica_write(&pair.replicas[0], pair.now_ms, &write, &why),
+                             HM_OK);
+        }
+        hm_buf_printf(&json, "{\"a\":\"%*s\"}", 200000, "");
+        patch(&pair, 0, hm_buf_text(&json));
+        pair.now_ms += 50;
+        change_row(&pair, 1, &change);
+        pair.replicas[1].has.stable = HM_STORE_TIME(pair.now_ms);
+        assert_int_equal(deliver_push(&pair), HM_CONFLICT);
+        end_pair(&pair);
+    }
 }
