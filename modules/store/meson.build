@@ -9,6 +9,7 @@ module = {
     'messages.c',
     'pull_page.c',
     'query_process.c',
+    'remote_writes.c',
     'replica.c',
     'replica_placement.c',
     'replication.c',

@@ -10,7 +10,7 @@
 /* One record per dataset, whose value is a `dataset` message. */
 #define HM_STORE_SCOPE "store.datasets"
 
-/* Other modules use the numbers of READ and STATUS, so the numbers must not change. */
+/* The core and other modules use some of these numbers, so the numbers must not change. */
 enum hm_store_request {
     /* body: store_write; the reply is JSON, as for the next three requests. */
     HM_STORE_REQUEST_WRITE = 1,
@@ -27,6 +27,8 @@ enum hm_store_request {
     /* An untagged store_ordered_write; the reply is an untagged store_receipt. Since release 1.1.
      */
     HM_STORE_ORDERED_WRITE,
+    /* A store_write in an ordered_request, from a node without the role. Since release 1.1. */
+    HM_STORE_REMOTE_WRITE,
 };
 
 /* store_change.what */

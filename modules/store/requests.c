@@ -74,6 +74,12 @@ static bool is_refusal(enum hm_status status)
            status == HM_WRONG_FEATURE;
 }
 
+/* Returns the timestamp that no attempt of a client's write may reach. */
+static uint64_t find_client_limit(const struct hm_store_job *job)
+{
+    return job->is_remote ? job->remote.limit : UINT64_MAX;
+}
+
 /* Processes the response to a store_ordered_write, and returns the response for the client. */
 static struct hm_bytes accept_receipt(struct hm_module_ctx *ctx, struct hm_store_job *job,
                                       struct hm_bytes body)
@@ -85,6 +91,8 @@ static struct hm_bytes accept_receipt(struct hm_module_ctx *ctx, struct hm_store
         receipt = (struct hm_store_receipt){0};
         job->status = job->status == HM_OK ? HM_BAD_BYTES : job->status;
     }
+    job->receipt.time = receipt.time;
+    hm_vector_copy(&job->receipt.bases, &receipt.bases);
     if (receipt.time) {
         job->dataset->peers[job->peer].receipt_time = receipt.time;
         job->dataset->peers[job->peer].receipt_at = hm_module_now(ctx);
@@ -108,6 +116,11 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     job->status = reply->status;
     struct hm_bytes answer =
         is_write && !job->is_peer_1_0 ? accept_receipt(ctx, job, reply->body) : reply->body;
+    if (job->status == HM_STALE && job->receipt.time + HM_STORE_TIME(1) > find_client_limit(job)) {
+        job->dataset->answered_last = job->peer; /* the sender repeats the write with a new lease */
+        hm_store_end(ctx, job);
+        return;
+    }
     bool was_probe = (job->samples_clock && reply->index) || job->status == HM_STALE ||
                      job->status == HM_WRONG_FEATURE;
     job->may_be_made |= is_write && !was_probe && !is_refusal(job->status);
@@ -148,6 +161,7 @@ static void add_order(struct hm_store_job *job, hm_ms now, struct hm_buf *body)
     job->order.limit = job->ends_at && peer->receipt_time
                            ? peer->receipt_time + HM_STORE_TIME(job->ends_at - peer->receipt_at)
                            : 0;
+    job->order.limit = hm_min(job->order.limit, find_client_limit(job));
     hm_store_ordered_write_encode(
         &(struct hm_store_ordered_write){.order = job->order, .forward = hm_buf_view(body)},
         &wrapped);
@@ -505,7 +519,7 @@ static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
         const struct hm_store_write *write = &job->message.store_write;
         bool has_positions = HM_FIND(write->changes, write->changes_count, change, change->by.size);
         job->is_synchronized = has_pulled_since(dataset, job->preceded_at);
-        job->order.limit = job->is_forwarded ? job->order.limit : UINT64_MAX;
+        job->order.limit = job->is_forwarded ? job->order.limit : find_client_limit(job);
         job->run = has_positions ? run_slowly : run_write;
         job->done = has_positions ? end_positions : hm_store_saved;
         hm_worker_add(has_positions ? &store->slow : &store->writer, job);
@@ -521,13 +535,20 @@ void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
     if (!begin_job(ctx, job, HM_KIND_store_write)) {
         return;
     }
-    /* The conditions advance the replica's clock, so other members must not set them. */
+    /* Only nodes with the role forward writes. */
     if (job->wants_receipt && hm_store_has_dropped_role(ctx, &job->from)) {
         job->status = HM_DENIED;
         hm_store_end(ctx, job);
         return;
     }
-    if (make_keys(&job->message.store_write, job->dataset->seen + KEY_SPREAD, &job->arena)) {
+    uint64_t seen = job->dataset->seen;
+    if (job->is_remote) {
+        hm_store_require_marks(job, hm_module_now(ctx));
+        if (job->order.after <= HM_STORE_TIME(hm_wall_ms() + HM_STORE_AHEAD_MS)) {
+            seen = hm_max(seen, job->order.after);
+        }
+    }
+    if (make_keys(&job->message.store_write, seen + KEY_SPREAD, &job->arena)) {
         struct hm_buf body = {0};
         hm_store_encode(&body, &job->message);
         hm_buf_fini(&job->body);
@@ -542,8 +563,9 @@ void hm_store_on_write(struct hm_module_ctx *ctx, struct hm_store_job *job)
         job->preceded_at = job->called_at - hm_min(job->called_at, job->order.age_ms);
     } else {
         job->order.seen = job->dataset->seen;
-        job->preceded_at = hm_write_history_require(&job->dataset->history,
-                                                    &job->message.store_write, &job->order);
+        hm_ms recorded_at = hm_write_history_require(&job->dataset->history,
+                                                     &job->message.store_write, &job->order);
+        job->preceded_at = hm_max(job->preceded_at, recorded_at);
     }
     begin_answer(ctx, job);
 }

@@ -2,6 +2,7 @@
  * access the files. Everything except struct hm_store_files belongs to the node's thread. */
 #pragma once
 
+#include "core/wire/ordered_request.h"
 #include "modules/store/messages.h"
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
@@ -114,11 +115,15 @@ struct hm_store_job {
     uint8_t wanted; /* number of required acknowledgments */
     /* For the order of a write. The job owns both vectors of bases. */
     struct hm_store_order order;
-    struct hm_store_receipt receipt; /* the result on the local replica */
+    struct hm_store_receipt receipt; /* the result of the latest attempt */
     hm_ms preceded_at;    /* when the latest write that this write must follow was complete */
     bool is_synchronized; /* see hm_store_replica_prepare_write */
     bool wants_receipt;   /* the request is a store_ordered_write */
     bool is_out_of_order; /* a replica could not meet the conditions */
+    /* For a write from a node without the role. */
+    bool is_remote;
+    struct hm_ordered_request remote; /* without its body; the marks are in `remote_arena` */
+    struct hm_arena remote_arena;
     /* For a forwarded request. */
     uint32_t repeats;   /* number of times that the request was repeated to the current replica */
     bool is_peer_1_0;   /* the current replica does not support store_ordered_write */
@@ -212,6 +217,15 @@ void hm_store_supersede_attempt(struct hm_module_ctx *ctx, struct hm_store_job *
 void hm_store_forward_job(struct hm_module_ctx *ctx, struct hm_store_job *job);
 /* Resumes waiting requests whose changes have arrived or that have timed out. */
 void hm_store_resume_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
+
+/* ---- remote_writes.c: writes from nodes without the role ---- */
+
+/* Handles HM_STORE_REMOTE_WRITE, and takes ownership of the job. */
+void hm_store_on_remote_write(struct hm_module_ctx *ctx, struct hm_store_job *job);
+/* Sets the conditions of a decoded write from the sender's marks. `now` is monotonic. */
+void hm_store_require_marks(struct hm_store_job *job, hm_ms now);
+/* Wraps the job's response in an ordered_reply. */
+void hm_store_wrap_remote_reply(struct hm_module_ctx *ctx, struct hm_store_job *job);
 
 /* ---- replica_placement.c: datasets and replica placement ---- */
 

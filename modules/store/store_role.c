@@ -40,7 +40,8 @@ static struct hm_store_job *create_request_job(struct hm_module_ctx *ctx,
                                                const struct hm_role_request *request)
 {
     struct hm_store_forward forward = {.body = request->body};
-    bool is_forwarded = request->number >= HM_STORE_FORWARDED_WRITE;
+    bool is_forwarded =
+        request->number >= HM_STORE_FORWARDED_WRITE && request->number <= HM_STORE_ORDERED_WRITE;
     bool is_ordered = request->number == HM_STORE_ORDERED_WRITE;
     struct hm_store_ordered_write ordered = {.order.limit = UINT64_MAX, .forward = request->body};
     HM_LOCAL(hm_arena, arena);
@@ -78,6 +79,7 @@ void hm_store_job_free(struct hm_store_job *job)
     hm_buf_fini(&job->answer);
     hm_buf_fini(&job->why);
     hm_arena_fini(&job->arena);
+    hm_arena_fini(&job->remote_arena);
     hm_vector_fini(&job->has);
     hm_vector_fini(&job->order.bases);
     hm_vector_fini(&job->receipt.bases);
@@ -97,6 +99,8 @@ void hm_store_end(struct hm_module_ctx *ctx, struct hm_store_job *job)
         hm_store_receipt_encode(&job->receipt, &wrapped);
         hm_buf_fini(&job->answer);
         job->answer = wrapped;
+    } else if (job->is_remote) {
+        hm_store_wrap_remote_reply(ctx, job);
     }
     if (job->token) {
         hm_module_reply(ctx, job->token,
@@ -208,6 +212,7 @@ static void on_request(struct hm_module_ctx *ctx, const struct hm_role_request *
         [HM_STORE_FORWARDED_READ] = hm_store_on_read,
         [HM_STORE_FORWARDED_MANAGE] = hm_store_on_manage,
         [HM_STORE_ORDERED_WRITE] = hm_store_on_write,
+        [HM_STORE_REMOTE_WRITE] = hm_store_on_remote_write,
     };
     const struct hm_store *store = hm_module_state(ctx);
     if (!store->datasets && !hm_module_has_state(ctx)) { /* known datasets need no quorum */
@@ -474,6 +479,7 @@ static const struct hm_request_type requests[] = {
     {HM_STORE_FORWARDED_READ, "forwarded read", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
     {HM_STORE_FORWARDED_MANAGE, "forwarded manage", HM_SENT_BY_MODULE, HM_ACCESS_COMMAND},
     {HM_STORE_ORDERED_WRITE, "ordered write", HM_SENT_BY_MODULE, HM_ACCESS_ANY},
+    {HM_STORE_REMOTE_WRITE, "remote write", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
     {0},
 };
 

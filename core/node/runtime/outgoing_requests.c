@@ -8,6 +8,7 @@
 #include "core/node/runtime/node_permissions.h"
 #include "core/node/runtime/peers.h"
 #include "core/node/runtime/phase.h"
+#include "core/node/runtime/request_order.h"
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/role_request.h"
 
@@ -23,12 +24,16 @@
 /* Maximum timeout of a command; less than the 60 s after which a request is dropped. */
 #define COMMAND_MOST_MS 50000u
 #define MOVES_MS        3000u /* deadline extension while a large message makes progress */
+/* Timeout of an ordered attempt through a control node, which does not report a failed receiver. */
+#define RELAYED_MS    4000u
+#define RELAYED_BYTES 32u /* RELAYED_MS grows by 1 ms per this many bytes */
 
 struct hm_outgoing_requests {
     uint64_t seq;                         /* number of the last request in the log session */
     uint64_t numbered[HM_SESSION_WINDOW]; /* ids of the latest calls, at seq % HM_SESSION_WINDOW */
     /* A submit may be waiting for a free slot in the session window. */
     bool holds;
+    struct hm_request_order order;
 };
 
 static const struct hm_call_hooks *hooks_of(const struct hm_node *node, const struct hm_call *call)
@@ -134,6 +139,35 @@ static bool number_submit(struct hm_node *node, struct hm_call *call)
     return true;
 }
 
+/* Returns true for a request of this node or its clients to any node of this cluster with a role.
+ */
+static bool may_be_ordered(const struct hm_call *call)
+{
+    const struct hm_whom *whom = hm_call_whom(call);
+    return whom->role.size && hm_id_is_none(&whom->node) && hm_id_is_none(&whom->requester) &&
+           hm_addr_is_none(&whom->cluster);
+}
+
+/* Sends the next attempt of an ordered call. Returns false if the call is not ordered. */
+static bool send_ordered_call(struct hm_node *node, struct hm_call *call)
+{
+    struct hm_whom whom = *hm_call_whom(call);
+    HM_LOCAL(hm_buf, message);
+    if (!hm_request_order_build_attempt(&node->outgoing_requests->order, node->now, call,
+                                        &whom.node, &message)) {
+        return false;
+    }
+    hm_ms retry_at = node->now + HM_RETRY_STEP_MS;
+    if (pick_target(node, &whom, call->attempt, &call->peer)) {
+        hm_io_queue_send_bytes(node, &call->peer, hm_buf_view(&message));
+        bool is_relayed = !hm_id_is_none(&whom.node) && !hm_id_equal(&whom.node, &call->peer.id);
+        retry_at = is_relayed ? node->now + RELAYED_MS + message.size / RELAYED_BYTES : HM_NEVER;
+    }
+    call->attempt++;
+    hm_calls_try_at(&node->calls, call, retry_at);
+    return true;
+}
+
 /* Sends a call to a control node or to a node with the required role, and picks a different node
  * on each attempt. A control node handles its own submits locally, because it knows best whether
  * there is a leader. */
@@ -149,6 +183,9 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     }
     if (hooks_of(node, call)->send) {
         hooks_of(node, call)->send(node, call);
+        return;
+    }
+    if (may_be_ordered(call) && send_ordered_call(node, call)) {
         return;
     }
     bool own = is_submit(node, call) && node->control.raft;
@@ -352,6 +389,9 @@ static uint64_t open_call(struct hm_node *node, enum hm_call_kind kind, uint64_t
     if (!hm_id_is_none(&whom->requester)) {
         hm_message_encode(&call->message, &HM_MSG(call_origin, .requester = whom->requester));
     }
+    if (may_be_ordered(call)) {
+        hm_request_order_begin(&node->outgoing_requests->order, call);
+    }
     uint64_t id = call->id;
     send_call(node, call);
     return id;
@@ -421,8 +461,15 @@ void hm_outgoing_on_reply(struct hm_node *node, const struct hm_sender *sender,
         return;
     }
     const struct hm_call_hooks *hooks = hooks_of(node, call);
-    if (hooks->answered) {
-        hooks->answered(node, call, message);
+    enum hm_order_action action = HM_ORDER_DELIVER;
+    if (reply.kind == HM_MSG_answer && may_be_ordered(call)) {
+        action = hm_request_order_accept(&node->outgoing_requests->order, node->now, call,
+                                         &reply.answer);
+    }
+    if (action == HM_ORDER_REPEAT) {
+        send_call(node, call);
+    } else if (action == HM_ORDER_DELIVER && hooks->answered) {
+        hooks->answered(node, call, &reply);
     }
 }
 
@@ -477,6 +524,7 @@ static void start_calls(struct hm_node *node)
 static void free_calls(struct hm_node *node)
 {
     hm_calls_fini(&node->calls);
+    hm_request_order_fini(&node->outgoing_requests->order);
 }
 
 static void retry_elsewhere(struct hm_node *node, const struct hm_addr *addr,

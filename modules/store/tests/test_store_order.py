@@ -5,7 +5,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
-from test_store import CLOCK_LIBRARY, own_rows
+from test_store import CLOCK_LIBRARY, TOKEN, ask, own_rows
 
 
 def start(node, clock_offset_s=0):
@@ -25,42 +25,81 @@ def write(node, *changes):
     until(f"{changes} is acknowledged", lambda: try_write(node, *changes).returncode == 0)
 
 
-def create_dataset(cluster):
-    """Returns a store node without a replica, and the two replicas."""
-    ports = free_ports(3)
+def write_over_http(node, method, key, row=None):
+    until(f"{method} {key} is acknowledged", lambda: ask(node.http_port, method, f"/blog/{key}", row)[0] in (200, 202))
+
+
+def create_dataset(cluster, role="store"):
+    """Returns a node with this role but without a replica, and the two replicas."""
+    ports = free_ports(5)
     front = start(cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n"))
     replicas = [start(cluster.add(f"s{i}", ports[i], "store", f"join: [127.0.0.1:{ports[0]}]\n")) for i in (1, 2)]
     until("the dataset exists", lambda: replicas[1].ask("store create", "blog", "--replicas", "2").returncode == 0)
-    assert front.stop() == 0
-    front.file.write_text(front.text.replace("[control]", "[control, store]"))
+    settings = f"join: [127.0.0.1:{ports[0]}]\n"
+    if role == "http":
+        tokens = front.dir / "tokens"
+        tokens.write_text(f"{TOKEN} admin\n")
+        tokens.chmod(0o600)
+        settings += f"http: {{listen: '127.0.0.1:{ports[4]}', tokens: {tokens}}}\n"
+    front = cluster.add("front", ports[3], role, settings)
+    front.http_port = ports[4]
     start(front)
     write(front, {"put": "patched", "row": {"v": 0}}, {"put": "replaced", "row": {"v": 0}})
     until("both replicas have the rows", lambda: all(len(own_rows(node)) == 2 for node in replicas))
     return front, *replicas
 
 
-def test_failover_to_a_slower_clock():
+def check_failover_to_a_slower_clock(role):
     with Cluster() as cluster:
-        front, fast, slow = create_dataset(cluster)
+        front, fast, slow = create_dataset(cluster, role)
         slow.kill()
         write(front, {"patch": "patched", "row": {"v": 1}})
         write(front, *({"put": key, "row": {"v": 1}} for key in ("put", "deleted", "replaced")))
         fast.kill()
         start(slow, -120)
-        write(front, {"patch": "patched", "row": {"v": 2}}, {"put": "put", "row": {"v": 2}}, {"delete": "deleted"})
+        write(front, {"put": "put", "row": {"v": 2}}, {"delete": "deleted"})
+        unrelated_patch = {"patch": "patched", "row": {"v": 2}}
+        if role == "store":  # on other nodes, a missing put blocks all patches of the dataset
+            write(front, unrelated_patch)
         patch = {"patch": "replaced", "row": {"v": 2}}
         refused = try_write(front, patch)
         assert refused.returncode != 0 and "cannot order this write" in refused.stderr, refused
         start(fast)
         write(front, patch)
+        if role != "store":
+            write(front, unrelated_patch)
         expected = {key: {"v": 2} for key in ("patched", "put", "replaced")}
         until("the later writes win", lambda: own_rows(fast) == own_rows(slow) == expected)
 
 
-def test_an_abandoned_attempt_does_not_undo_later_writes():
+def test_failover_to_a_slower_clock():
+    check_failover_to_a_slower_clock("store")
+
+
+def test_failover_of_a_plain_host():
+    check_failover_to_a_slower_clock("host")
+
+
+def test_failover_of_an_http_node():
+    with Cluster() as cluster:
+        front, fast, slow = create_dataset(cluster, "http")
+        slow.kill()
+        write_over_http(front, "PATCH", "patched", {"v": 1})
+        write_over_http(front, "PATCH", "replaced", {"v": 1})
+        write(fast, {"put": "marker", "row": {}})
+        fast.kill()
+        start(slow, -120)
+        write_over_http(front, "PATCH", "patched", {"v": 2})
+        write_over_http(front, "DELETE", "replaced")
+        start(fast)
+        until("the replicas agree", lambda: "marker" in own_rows(slow) and own_rows(fast) == own_rows(slow))
+        assert own_rows(slow) == {"patched": {"v": 2}, "marker": {}}, own_rows(slow)
+
+
+def check_abandoned_attempt(role):
     """A replica applies a write but does not respond, so the node repeats the write on the other replica."""
     with Cluster() as cluster, ThreadPoolExecutor() as pool:
-        front, fast, slow = create_dataset(cluster)
+        front, fast, slow = create_dataset(cluster, role)
         slow.kill()
         write(front, {"put": "row", "row": {"v": 0}})
         (fast.dir / "sync").write_text("60")
@@ -78,9 +117,18 @@ def test_an_abandoned_attempt_does_not_undo_later_writes():
         assert own_rows(slow)["row"] == {"v": 2}, own_rows(slow)
 
 
+def test_an_abandoned_attempt_does_not_undo_later_writes():
+    check_abandoned_attempt("store")
+
+
+def test_an_abandoned_attempt_of_a_plain_host():
+    check_abandoned_attempt("host")
+
+
 def test_a_discarded_write_does_not_block_its_row():
     with Cluster() as cluster:
-        _, node, other = create_dataset(cluster)
+        # A third store node could become a temporary replica after the clock jump, and keep the write.
+        _, node, other = create_dataset(cluster, "host")
         (node.dir / "clock").write_text("3600")
         until("the replica is rejected", lambda: "the other replicas reject" in node.ask("status").stdout)
         write(node, {"put": "row", "row": {"v": 1}})
