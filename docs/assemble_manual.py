@@ -22,6 +22,8 @@ DOCS = pathlib.Path(__file__).resolve().parent
 ROOT = DOCS.parent
 SUFFIXES = (".md", ".png", ".svg", ".css")
 MARKER = "<!-- The build inserts the generated reference here. -->\n"
+DNS_METRICS_MARKER = "<!-- The build inserts the metrics of the DNS plugins here. -->\n"
+DNS_PLUGIN_READMES = sorted(ROOT.glob("modules/dns/*/README.md"))
 PRODUCT_FOLDERS = ("core", "dns_processor", "modules", "ngx_hivemind")
 LINK = re.compile(r"\[([^][]*)\]\((?!\w+:)([^)#\s]+)(#[^)\s]*)?\)")  # to a file: text, path, anchor
 METRIC_TABLE = re.compile(r"^\| Metric \| Labels \|\n(?:\|.*\n)+", re.MULTILINE)
@@ -92,11 +94,17 @@ def complete_metrics(page, metrics):
     return page.replace("| Metric | Labels |\n|---|---|", "| Metric | Type | Labels | Description |\n|---|---|---|---|")
 
 
+def read_dns_plugin_metrics():
+    """Returns the rows of the metrics tables of the DNS plugins, without the two lines of each table's header."""
+    tables = [table for readme in DNS_PLUGIN_READMES for table in METRIC_TABLE.findall(readme.read_text(encoding="utf-8"))]
+    return "".join(table.split("\n", 2)[2] for table in tables)
+
+
 def write_metrics(output, modules):
     """Completes the metrics tables, and appends the tables of the modules to the metrics reference."""
     metrics = read_metrics()
     reference = output / "reference/metrics.md"
-    text = reference.read_text(encoding="utf-8")
+    text = reference.read_text(encoding="utf-8").replace(DNS_METRICS_MARKER, read_dns_plugin_metrics())
     for name in modules:
         path = output / f"modules/{name}.md"
         page = path.read_text(encoding="utf-8")
@@ -155,7 +163,7 @@ def main():
     folders = [ROOT / "modules" / name for name in sorted(sys.argv[3].split(","), key=os.path.basename)]
     modules = {folder.name: folder for folder in folders if (folder / "README.md").exists()}
     shutil.rmtree(output, ignore_errors=True)
-    inputs = [*copy_pages(output, modules), *folders, DOCS / "topics.txt"]
+    inputs = [*copy_pages(output, modules), *folders, *DNS_PLUGIN_READMES, DOCS / "topics.txt"]
     write_topic_index(output, modules)
     write_metrics(output, modules)
     if len(sys.argv) > 4:
