@@ -76,13 +76,16 @@ void journal_drop_segments(struct hm_journal *journal, size_t count)
 /* Returns true if a pending snapshot, move or log deletion will make these entries obsolete. */
 static bool is_snapshot_coming(const struct hm_journal *journal, const struct journal_cover *cover)
 {
+    HM_EACH(journal->pending, journal->pending_count, pending) {
+        bool drops_log = pending->kind == HM_MSG_log_forget || pending->move;
+        bool covers_entries =
+            pending->kind == HM_MSG_log_snapshot && pending->last_index >= cover->last_index;
+        if (pending->log == cover->log && (drops_log || covers_entries)) {
+            return true;
+        }
+    }
     return HM_FIND(journal->sides, journal->side_count, side,
-                   side->log == cover->log && side->last_index >= cover->last_index) ||
-           HM_FIND(journal->pending, journal->pending_count, pending,
-                   pending->log == cover->log &&
-                       (pending->kind == HM_MSG_log_forget || pending->move ||
-                        (pending->kind == HM_MSG_log_snapshot &&
-                         pending->last_index >= cover->last_index)));
+                   side->log == cover->log && side->last_index >= cover->last_index);
 }
 
 bool hm_journal_is_held(const struct hm_journal *journal, uint32_t *log)

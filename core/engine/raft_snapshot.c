@@ -365,11 +365,13 @@ static void reply_to_chunk(struct hm_raft *raft, uint64_t index, uint64_t offset
 
 static bool is_sound(const struct hm_snapshot_chunk *chunk)
 {
-    return chunk->term > 0 && chunk->last_index > 0 && chunk->last_index <= RAFT_NUMBER_MAX &&
-           chunk->last_term > 0 && chunk->last_term <= chunk->term && chunk->total > 0 &&
-           chunk->total <= HM_WIRE_STORED_BYTES_MAX && chunk->offset < chunk->total &&
-           chunk->data.size > 0 && chunk->data.size <= CHUNK_BYTES &&
-           chunk->data.size <= chunk->total - chunk->offset;
+    bool has_valid_index = chunk->last_index > 0 && chunk->last_index <= RAFT_NUMBER_MAX;
+    bool has_valid_term = chunk->last_term > 0 && chunk->last_term <= chunk->term;
+    bool has_valid_sizes = chunk->total <= HM_WIRE_STORED_BYTES_MAX && chunk->data.size > 0 &&
+                           chunk->data.size <= CHUNK_BYTES;
+    bool is_within_snapshot =
+        chunk->offset < chunk->total && chunk->data.size <= chunk->total - chunk->offset;
+    return has_valid_index && has_valid_term && has_valid_sizes && is_within_snapshot;
 }
 
 static enum hm_status install_snapshot(struct hm_raft *raft)

@@ -458,15 +458,25 @@ static int make_quarantine_directory(int from, char name[32])
     return -1;
 }
 
+/* Keeps the identity, if there is one, under a second name. */
+static bool mark_rejoin(int directory)
+{
+    bool is_marked = linkat(directory, "identity", directory, HM_NODE_REJOIN_FILE, 0) == 0 ||
+                     errno == ENOENT || errno == EEXIST;
+    return is_marked && fsync(directory) == 0;
+}
+
+/* Moves a file if it exists, and syncs the source directory. */
+static bool move_durably(int from, int to, const char *file)
+{
+    return (renameat(from, file, to, file) == 0 || errno == ENOENT) && fsync(from) == 0;
+}
+
 /* Moves the identity first: a journal without an identity is refused at the next start, so an
  * interrupted move is noticed. The marker of a fenced node is moved last. */
 static bool move_all(int from, int to)
 {
-    bool moved = (linkat(from, "identity", from, HM_NODE_REJOIN_FILE, 0) == 0 || errno == ENOENT ||
-                  errno == EEXIST) &&
-                 fsync(from) == 0 &&
-                 (renameat(from, "identity", to, "identity") == 0 || errno == ENOENT) &&
-                 fsync(from) == 0;
+    bool moved = mark_rejoin(from) && move_durably(from, to, "identity");
     int copy = moved ? openat(from, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
     HM_LISTING(files, copy >= 0 ? fdopendir(copy) : NULL);
     for (struct dirent *file; files && moved && (file = readdir(files));) {
@@ -475,9 +485,7 @@ static bool move_all(int from, int to)
         }
     }
     moved = moved && files && fsync(to) == 0 && fsync(from) == 0;
-    return moved &&
-           (renameat(from, HM_NODE_FENCED_FILE, to, HM_NODE_FENCED_FILE) == 0 || errno == ENOENT) &&
-           fsync(from) == 0;
+    return moved && move_durably(from, to, HM_NODE_FENCED_FILE);
 }
 
 enum hm_status hm_disk_quarantine(const char *directory, struct hm_buf *where, struct hm_buf *error)

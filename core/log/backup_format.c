@@ -35,10 +35,12 @@ bool hm_backup_is_next(const struct hm_backup_query *query, uint64_t bytes,
 {
     const struct hm_backup_log *about = &piece->about;
     uint64_t left = about->bytes > query->offset ? about->bytes - query->offset : 0;
-    return about->log == query->log && about->applied != 0 && piece->offset == query->offset &&
-           (query->offset == 0 || (about->applied == query->applied && about->bytes == bytes)) &&
-           about->bytes <= HM_WIRE_STORED_BYTES_MAX && left > 0 &&
-           piece->data.size == (left < HM_BACKUP_DATA_BYTES_MAX ? left : HM_BACKUP_DATA_BYTES_MAX);
+    bool is_requested = about->log == query->log && piece->offset == query->offset;
+    bool is_valid_snapshot = about->applied != 0 && about->bytes <= HM_WIRE_STORED_BYTES_MAX;
+    bool is_same_snapshot =
+        query->offset == 0 || (about->applied == query->applied && about->bytes == bytes);
+    bool has_expected_size = left > 0 && piece->data.size == hm_min(left, HM_BACKUP_DATA_BYTES_MAX);
+    return is_requested && is_valid_snapshot && is_same_snapshot && has_expected_size;
 }
 
 /* ---- writing ---- */

@@ -28,12 +28,16 @@ static bool is_srv_name(const struct hm_dns_forward *forward, const struct hm_dn
 bool hm_dns_build_reserves(const struct hm_dns_build *build, const struct hm_dns_name *name)
 {
     const struct hm_dns_forward *forward = forward_of(build, name);
-    return forward && !forward->config.elsewhere && forward->reserved &&
-           (hm_dns_name_labels_before(name, &forward->reserved->hosts) >= 0 ||
-            is_srv_name(forward, name) ||
-            (forward->consul &&
-             (hm_dns_name_labels_before(name, &forward->reserved->consul_services) >= 0 ||
-              hm_dns_name_labels_before(name, &forward->reserved->consul_nodes) >= 0)));
+    if (!forward || forward->config.elsewhere || !forward->reserved) {
+        return false;
+    }
+    if (hm_dns_name_labels_before(name, &forward->reserved->hosts) >= 0 ||
+        is_srv_name(forward, name)) {
+        return true;
+    }
+    return forward->consul &&
+           (hm_dns_name_labels_before(name, &forward->reserved->consul_services) >= 0 ||
+            hm_dns_name_labels_before(name, &forward->reserved->consul_nodes) >= 0);
 }
 
 const struct hm_dns_name *hm_dns_build_zone_of(const struct hm_dns_build *build,

@@ -99,6 +99,21 @@ static bool skip_bounds(struct hm_bytes text, size_t *at)
     return false;
 }
 
+/* Advances `*offset` past the token that began with `first`. Returns false if it is invalid. */
+static bool skip_token_rest(struct hm_bytes text, uint8_t first, size_t *offset)
+{
+    switch (first) {
+    case '{':
+        return skip_bounds(text, offset);
+    case '[':
+        return skip_bracket(text, offset);
+    case '\\':
+        return *offset < text.size && !isalnum(text.data[(*offset)++]);
+    default:
+        return true;
+    }
+}
+
 /* Returns the number of groups in an extended regular expression, or -1 if it is invalid. Does
  * not use a library, because compiling even a short expression can take a lot of memory. */
 static int count_groups(struct hm_bytes text)
@@ -111,9 +126,9 @@ static int count_groups(struct hm_bytes text)
         uint8_t byte = text.data[i++];
         bool repeats = byte == '*' || byte == '+' || byte == '?' || byte == '{';
         bool ends = byte == '|' || byte == ')';
-        if ((repeats && !is_atom) || (ends && is_empty) || (byte == ')' && open == 0) ||
-            (byte == '{' && !skip_bounds(text, &i)) || (byte == '[' && !skip_bracket(text, &i)) ||
-            (byte == '\\' && (i == text.size || isalnum(text.data[i++])))) {
+        bool lacks_operand = (repeats && !is_atom) || (ends && is_empty);
+        bool is_unbalanced = byte == ')' && open == 0;
+        if (lacks_operand || is_unbalanced || !skip_token_rest(text, byte, &i)) {
             return -1;
         }
         groups += byte == '(';

@@ -116,6 +116,18 @@ static void get_head(struct hm_reader *in, struct hm_dns_static_set *out)
     out->capacity = 0;
 }
 
+/* Checks the type and the size of one of the `rrset_count` RRsets of a name. */
+static bool is_valid_rrset(const struct hm_dns_static_set *set, size_t rrset_count)
+{
+    if (!hm_dns_static_accepts(set->type)) {
+        return false;
+    }
+    if (set->type == HM_DNS_CNAME) {
+        return set->count == 1 && rrset_count == 1;
+    }
+    return set->type == HM_DNS_DNAME ? set->count == 1 : set->count > 0;
+}
+
 bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_static *out)
 {
     struct hm_reader in = hm_reader_of(value);
@@ -124,10 +136,8 @@ bool hm_dns_static_read(struct hm_bytes value, struct hm_arena *arena, struct hm
     for (uint32_t i = 0; i < out->count && !in.bad; i++) {
         struct hm_dns_static_set *set = &out->sets[i];
         get_head(&in, set);
-        in.bad = in.bad || set->count == 0 || !hm_dns_static_accepts(set->type) ||
-                 (i > 0 && set[-1].type >= set->type) ||
-                 (out->count > 1 && set->type == HM_DNS_CNAME) ||
-                 (set->count > 1 && (set->type == HM_DNS_CNAME || set->type == HM_DNS_DNAME));
+        bool is_sorted = i == 0 || set[-1].type < set->type;
+        in.bad = in.bad || !is_sorted || !is_valid_rrset(set, out->count);
         set->rdata = hm_arena_alloc(arena, in.bad ? 0 : set->count, sizeof *set->rdata);
         for (uint32_t j = 0; j < set->count && !in.bad; j++) {
             set->rdata[j] = hm_dns_static_get(&in, arena, set->type);

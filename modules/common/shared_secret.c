@@ -152,9 +152,10 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
         secret->is_unsure = false;
         /* A node without all records has not queried any peer yet. */
         secret->missing_at = lacks && complete && !secret->missing_at ? now : secret->missing_at;
+        bool may_replace = !lacks || is_past || replaces;
         /* A write may be committed before its record is known here. */
-        if (complete && secret->wanted && (!lacks || is_past || replaces) &&
-            (!secret->written_at || now >= secret->written_at + AGAIN_MS)) {
+        bool has_recent_write = secret->written_at && now < secret->written_at + AGAIN_MS;
+        if (complete && secret->wanted && may_replace && !has_recent_write) {
             secret->written_at = now;
             write_fingerprint(secret, ctx, record);
         } else if (record || secret->wanted) {
@@ -217,10 +218,12 @@ void hm_shared_secret_start(struct hm_shared_secret *secret, struct hm_module_ct
 
 void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_change_note *note)
 {
-    if (note->kind == HM_CHANGE_ALL ||
-        (note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, secret->kind->scope)) ||
-        (note->kind == HM_CHANGE_RECORD && hm_text_is(note->key, secret->kind->exposure)) ||
-        (note->kind == HM_CHANGE_MEMBERS && hm_name_is(&note->name, secret->kind->role))) {
+    bool affects_records =
+        note->kind == HM_CHANGE_RECORD && (hm_name_is(&note->scope, secret->kind->scope) ||
+                                           hm_text_is(note->key, secret->kind->exposure));
+    bool affects_members =
+        note->kind == HM_CHANGE_MEMBERS && hm_name_is(&note->name, secret->kind->role);
+    if (note->kind == HM_CHANGE_ALL || affects_records || affects_members) {
         secret->look_at = 0;
     }
 }

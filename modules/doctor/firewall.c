@@ -93,9 +93,11 @@ static enum verdict evaluate_rule(const json_t *rule, const char *protocol, uint
                                     : hm_json_text_at(json_object_get(left, "meta"), "key");
         bool is_port = strcmp(field, "dport") == 0;
         bool is_protocol = strcmp(field, "l4proto") == 0 || strcmp(field, "protocol") == 0;
-        if ((is_port && strcmp(header, protocol) != 0 && strcmp(header, "th") != 0) ||
-            ((is_port || is_protocol) && !has_value(right, protocol, port)) ||
-            strcmp(hm_json_text_at(match, "right"), "invalid") == 0) { /* ct state invalid */
+        bool has_other_header =
+            is_port && strcmp(header, protocol) != 0 && strcmp(header, "th") != 0;
+        bool has_other_value = (is_port || is_protocol) && !has_value(right, protocol, port);
+        bool needs_invalid_state = strcmp(hm_json_text_at(match, "right"), "invalid") == 0;
+        if (has_other_header || has_other_value || needs_invalid_state) {
             return NO_VERDICT;
         }
         about_port = about_port || is_port;
@@ -152,10 +154,13 @@ static bool fix_nftables(struct hm_doctor *doctor, const char *protocol, uint16_
     json_array_foreach(rules, i, item) {
         const json_t *chain = json_object_get(item, "chain");
         const char *family = hm_json_text_at(chain, "family");
-        if (chain && strcmp(hm_json_text_at(chain, "hook"), out ? "output" : "input") == 0 &&
-            (strcmp(family, "inet") == 0 || strcmp(family, "ip") == 0 ||
-             strcmp(family, "ip6") == 0) &&
-            !(iptables && is_of_iptables(chain)) && drops_port(rules, chain, protocol, port)) {
+        if (!chain || strcmp(hm_json_text_at(chain, "hook"), out ? "output" : "input") != 0) {
+            continue;
+        }
+        bool filters_ip =
+            strcmp(family, "inet") == 0 || strcmp(family, "ip") == 0 || strcmp(family, "ip6") == 0;
+        bool is_fixed_by_iptables = iptables && is_of_iptables(chain);
+        if (filters_ip && !is_fixed_by_iptables && drops_port(rules, chain, protocol, port)) {
             hm_doctor_fix(doctor, "nft insert rule %s %s %s %s dport %u accept", family,
                           hm_json_text_at(chain, "table"), hm_json_text_at(chain, "name"), protocol,
                           port);

@@ -352,13 +352,15 @@ static bool matches_plan(const struct hm_check *check, const struct hm_check_pla
 {
     const struct hm_check_plan *own = &check->plan;
     struct hm_addr to = addr_to_check(plan, addr);
-    return own->listens == plan->listens && own->udp_only == plan->udp_only &&
-           own->reported == plan->reported && is_same_text(own->command, plan->command) &&
-           is_same_text(own->path, plan->path) && is_same_text(own->host, plan->host) &&
-           is_same_text(own->id, plan->id) && own->status == plan->status &&
-           own->tls == plan->tls && own->every_ms == plan->every_ms &&
-           own->timeout_ms == plan->timeout_ms && own->gone_ms == plan->gone_ms &&
-           own->fall == plan->fall && own->rise == plan->rise && hm_addr_equal(&check->addr, &to);
+    bool same_kind = own->listens == plan->listens && own->udp_only == plan->udp_only &&
+                     own->reported == plan->reported && is_same_text(own->command, plan->command);
+    bool same_http = is_same_text(own->path, plan->path) && is_same_text(own->host, plan->host) &&
+                     own->status == plan->status && own->tls == plan->tls;
+    bool same_timing = own->every_ms == plan->every_ms && own->timeout_ms == plan->timeout_ms &&
+                       own->gone_ms == plan->gone_ms;
+    bool same_thresholds = own->fall == plan->fall && own->rise == plan->rise;
+    bool same_target = is_same_text(own->id, plan->id) && hm_addr_equal(&check->addr, &to);
+    return same_kind && same_http && same_timing && same_thresholds && same_target;
 }
 
 bool hm_check_is(const struct hm_check *check, const struct hm_check_plan *plan,

@@ -228,12 +228,15 @@ static void set_front(struct hm_http_feed *feed, struct hm_http_request *request
 static bool includes_event(const struct hm_http_event_stream *stream,
                            const struct hm_http_event *event)
 {
-    return (stream->service == 0 || HM_FIND(event->services, event->service_count, service,
-                                            *service == stream->service || *service == 0)) &&
-           (stream->host == 0 || stream->host == event->host) &&
-           (!stream->prefix ||
-            (event->frame.size >= strlen(stream->prefix) &&
-             memcmp(event->frame.data, stream->prefix, strlen(stream->prefix)) == 0));
+    if (stream->host != 0 && stream->host != event->host) {
+        return false;
+    }
+    if (stream->prefix && !hm_bytes_begin((struct hm_bytes){event->frame.data, event->frame.size},
+                                          hm_bytes_of_text(stream->prefix))) {
+        return false;
+    }
+    return stream->service == 0 || HM_FIND(event->services, event->service_count, service,
+                                           *service == stream->service || *service == 0);
 }
 
 /* Returns true if the client's last event is part of the current history. It may come from a

@@ -336,10 +336,11 @@ static const struct hm_module_member *choose_node(const struct hm_module_ctx *ct
     for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
         double km = distance_km(ctx, &member->name, dataset);
         uint64_t hash = hm_hash_id(dataset->id, &member->id);
-        if (hm_module_member_has_role(member, HM_STORE_ROLE) &&
-            hm_store_replica_index(dataset, &member->id) == dataset->replicas_count &&
-            (name->size == 0 || hm_name_equal(name, &member->name)) &&
-            (km > best_km || (km == best_km && hash > best_hash))) {
+        bool is_eligible = hm_module_member_has_role(member, HM_STORE_ROLE) &&
+                           hm_store_replica_index(dataset, &member->id) == dataset->replicas_count;
+        bool matches_name = name->size == 0 || hm_name_equal(name, &member->name);
+        bool is_better = km > best_km || (km == best_km && hash > best_hash);
+        if (is_eligible && matches_name && is_better) {
             best = member;
             best_km = km;
             best_hash = hash;

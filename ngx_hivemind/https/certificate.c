@@ -64,20 +64,34 @@ void hm_certificate_fini(struct hm_certificate *certificate)
     *certificate = (struct hm_certificate){0};
 }
 
+static bool set_fallback_identity(X509 *leaf)
+{
+    static const unsigned char common_name[] = "no certificate for this site";
+    X509_NAME *name = X509_get_subject_name(leaf);
+    return name && X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, common_name, -1, -1, 0) &&
+           X509_set_issuer_name(leaf, name) &&
+           ASN1_INTEGER_set(X509_get_serialNumber(leaf), time(NULL));
+}
+
+static bool set_fallback_validity(X509 *leaf)
+{
+    return X509_gmtime_adj(X509_getm_notBefore(leaf), -86400) &&
+           X509_gmtime_adj(X509_getm_notAfter(leaf), 86400L * FALLBACK_CERTIFICATE_DAYS);
+}
+
+static bool sign_with_own_key(X509 *leaf, EVP_PKEY *key)
+{
+    return X509_set_version(leaf, 2) && X509_set_pubkey(leaf, key) &&
+           X509_sign(leaf, key, EVP_sha256());
+}
+
 bool hm_certificate_make(struct hm_certificate *out)
 {
     struct hm_certificate made = {
         .leaf = X509_new(), .chain = sk_X509_new_null(), .key = EVP_EC_gen("P-256")};
-    X509_NAME *name = made.leaf ? X509_get_subject_name(made.leaf) : NULL;
-    if (!name || !made.chain || !made.key ||
-        !X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC,
-                                    (const unsigned char *)"no certificate for this site", -1, -1,
-                                    0) ||
-        !X509_set_issuer_name(made.leaf, name) || !X509_set_version(made.leaf, 2) ||
-        !ASN1_INTEGER_set(X509_get_serialNumber(made.leaf), time(NULL)) ||
-        !X509_gmtime_adj(X509_getm_notBefore(made.leaf), -86400) ||
-        !X509_gmtime_adj(X509_getm_notAfter(made.leaf), 86400L * FALLBACK_CERTIFICATE_DAYS) ||
-        !X509_set_pubkey(made.leaf, made.key) || !X509_sign(made.leaf, made.key, EVP_sha256())) {
+    bool is_allocated = made.leaf && made.chain && made.key;
+    if (!is_allocated || !set_fallback_identity(made.leaf) || !set_fallback_validity(made.leaf) ||
+        !sign_with_own_key(made.leaf, made.key)) {
         hm_certificate_fini(&made);
         return false;
     }

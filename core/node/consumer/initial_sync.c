@@ -377,9 +377,12 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_feed_position pla
         hm_initial_sync_has_reached_quorum(node)) {
         return hm_feed_is_ahead(bootstrap->floor, place);
     }
-    return hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place) ||
-           (first && (is_left || (bootstrap->behind && !hm_initial_sync_has_reached_quorum(node) &&
-                                  !hm_feed_is_ahead(place, ours))));
+    if (hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place)) {
+        return true;
+    }
+    bool makes_no_progress = bootstrap->behind && !hm_initial_sync_has_reached_quorum(node) &&
+                             !hm_feed_is_ahead(place, ours);
+    return first && (is_left || makes_no_progress);
 }
 
 static void end_bootstrap(struct hm_node *node)

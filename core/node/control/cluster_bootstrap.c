@@ -204,12 +204,12 @@ static bool does_stand(const struct hm_node *node, const struct hm_electorate *a
         has_no_join_address || node->now >= cluster_bootstrap->began_at + HM_NODE_LISTEN_MS;
     /* A token implies an existing cluster. Only `hivemind init` or a configured root key
      * overrides that. */
-    return node->config.bootstrap &&
-           (cluster_bootstrap->marked || node->config.root_key ||
-            !hm_trust_endorsement(node).size) &&
-           hm_addr_is_none(&cluster_bootstrap->existing_member) &&
-           (hm_id_is_none(promised) || hm_id_equal(promised, &node->id)) &&
-           is_majority(all->there, all) && listened;
+    bool expects_new_cluster =
+        cluster_bootstrap->marked || node->config.root_key || !hm_trust_endorsement(node).size;
+    bool may_bootstrap = node->config.bootstrap && expects_new_cluster;
+    bool found_no_cluster = listened && hm_addr_is_none(&cluster_bootstrap->existing_member);
+    bool has_own_vote = hm_id_is_none(promised) || hm_id_equal(promised, &node->id);
+    return may_bootstrap && found_no_cluster && has_own_vote && is_majority(all->there, all);
 }
 
 /* Makes a promise to the candidate with the lowest id. A node that is a candidate itself yields

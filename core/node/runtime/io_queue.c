@@ -96,12 +96,16 @@ void hm_io_queue_log(struct hm_node *node, enum hm_log_level level, const char *
 static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
                          enum hm_message_kind kind, struct hm_reader in)
 {
+    bool is_control_node_stopping = kind == HM_MSG_member_stops && node->is_control;
+    if (hm_policy_of(kind)->transport == HM_OVER_STREAM || is_control_node_stopping) {
+        return true;
+    }
+    if (!hm_io_action_is_feed_datagram(kind) || !node->carries_state) {
+        return false;
+    }
     const struct hm_member *member = hm_members_find(&node->view->members, to);
-    return hm_policy_of(kind)->transport == HM_OVER_STREAM ||
-           (kind == HM_MSG_member_stops && node->is_control) ||
-           (hm_io_action_is_feed_datagram(kind) && node->carries_state &&
-            (hm_io_action_feed_of(in) == HM_FEED_STATE ||
-             (member && member->feeds & HM_MEMBER_CARRIES_STATE)));
+    bool receiver_carries_state = member && member->feeds & HM_MEMBER_CARRIES_STATE;
+    return hm_io_action_feed_of(in) == HM_FEED_STATE || receiver_carries_state;
 }
 
 enum way { AS_ITS_CLASS, BRIEFLY, BY_STREAM };

@@ -379,8 +379,10 @@ static void write_due(struct hm_dns *dns, const char *zone)
     bool confirms = known && state.stage == HM_DNSSEC_PENDING && has_local_parent(dns, zone);
     /* An exposed second key that does not sign yet is dropped; a later stage has to end first. */
     bool replaces = known && state.stage <= HM_DNSSEC_PUBLISHED && is_exposed(dns, zone, &state);
-    bool adds = status == HM_NOT_FOUND || (status == HM_BAD_BYTES && is_state_exposed(dns, zone)) ||
-                (known && !advances && (is_old(dns, zone, &state, now) || replaces));
+    bool needs_first_key =
+        status == HM_NOT_FOUND || (status == HM_BAD_BYTES && is_state_exposed(dns, zone));
+    bool starts_rollover = known && !advances && (is_old(dns, zone, &state, now) || replaces);
+    bool adds = needs_first_key || starts_rollover;
     if (!is_wanted(dns, zone) || !(advances || confirms || adds)) {
         return;
     }

@@ -43,7 +43,6 @@ static bool parse_modifiers(const char **at, struct form *form)
 {
     char text[40] = "";
     char end = 0;
-    int size = 0;
     size_t length = strcspn(*at, "}") + 1;
     if (length >= sizeof text || (*at)[length - 1] != '}') {
         return false;
@@ -52,12 +51,14 @@ static bool parse_modifiers(const char **at, struct form *form)
     *at += length;
     form->width = 0;
     form->base = 'd';
-    return (sscanf(text, "{%9lld%c%n", &form->offset, &end, &size) == 2 && end == '}') ||
-           (sscanf(text, "{%9lld,%3u%c%n", &form->offset, &form->width, &end, &size) == 3 &&
-            end == '}' && form->width <= WIDTH_MAX) ||
-           (sscanf(text, "{%9lld,%3u,%c}%n", &form->offset, &form->width, &form->base, &size) ==
-                3 &&
-            size > 0 && form->width <= WIDTH_MAX && strchr("doxXnN", form->base));
+    if (sscanf(text, "{%9lld%c", &form->offset, &end) == 2 && end == '}') {
+        return true;
+    }
+    if (sscanf(text, "{%9lld,%3u%c", &form->offset, &form->width, &end) == 3 && end == '}') {
+        return form->width <= WIDTH_MAX;
+    }
+    int field_count = sscanf(text, "{%9lld,%3u,%c", &form->offset, &form->width, &form->base);
+    return field_count == 3 && form->width <= WIDTH_MAX && strchr("doxXnN", form->base);
 }
 
 /* Appends the nibbles of a number, lowest first, with dots. The width counts them and the dots. */
