@@ -56,7 +56,7 @@ FLOORS = {
     "modules": [ABI, "core/base", "core/roles", "core/wire", "core/name_registry", "core/conf", IO[0],
                 "dns_processor/wire/messages.h"],
     "dns_processor": DNS_BELOW,
-    "modules/store": [ABI, "core/wire/ordered_request.h"],
+    "modules/store": [ABI],
     "modules/names": [ABI, "core/name_registry", "core/show", "core/cli", "modules/modules.h"],
     "modules/http": [ABI, "core/base", "core/wire", "core/conf", "core/show",
                      "core/cli/module_loader.h", "modules/problems", "dns_processor/wire/messages.h",

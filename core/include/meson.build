@@ -21,6 +21,7 @@ plugin_headers = files(
   'hivemind/json.h',
   'hivemind/machine.h',
   'hivemind/module.h',
+  'hivemind/ordered_request.h',
   'hivemind/records.h',
   'hivemind/sites.h',
   'hivemind/system.h',

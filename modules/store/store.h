@@ -2,11 +2,11 @@
  * access the files. Everything except struct hm_store_files belongs to the node's thread. */
 #pragma once
 
-#include "core/wire/ordered_request.h"
 #include "modules/store/messages.h"
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
 #include "modules/store/write_order.h"
+#include <hivemind/ordered_request.h>
 
 #define HM_STORE_PASSED 16384u /* number of forwarded writes remembered for deduplication */
 

@@ -7,8 +7,8 @@
 #pragma once
 
 #include "core/log/client_calls.h"
-#include "core/wire/ordered_request.h"
 #include "core/wire/role_request.h"
+#include <hivemind/ordered_request.h>
 
 /* A zeroed struct is the initial state. */
 struct hm_request_order {

@@ -1,7 +1,9 @@
 /* The envelope of a role request that must follow the earlier requests of the same node, whichever
  * node with the role handles it. The role defines the meaning of the timestamps; the sender only
- * stores and compares them. See core/node/runtime/request_order.h. Since release 1.1. */
-#pragma once
+ * stores and compares them. Nodes use the envelope only for writes to role `store`. Since
+ * release 1.1. */
+#ifndef HIVEMIND_ORDERED_REQUEST_H
+#define HIVEMIND_ORDERED_REQUEST_H
 
 #include <hivemind/codec.h>
 
@@ -32,3 +34,5 @@ HM_CODEC_MESSAGE(ordered_reply, "Response to ordered_request. The status HM_STAL
     HM_LIST(order_mark, raised, HM_ORDER_MARKS_MAX, "marks to add or to raise")
     HM_FIELD(rest, body, "the response; with HM_STALE: a replacement for the request, or empty"))
 /* clang-format on */
+
+#endif
