@@ -293,7 +293,7 @@ static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)
     }
     for (size_t i = 0; i < HM_COUNT(directives); i++) {
         const struct directive *row = &directives[i];
-        nearest = hm_text_closer(name, nearest, row->name);
+        nearest = hm_text_best_match(name, nearest, row->name);
         if (ngx_strcmp(name, row->name) != 0) {
             continue;
         }

@@ -32,7 +32,7 @@ bool ngx_http_hivemind_make_cookie(struct hm_bytes setting, const struct hm_name
 static bool parse_cookie(struct hm_bytes pair, struct hm_bytes name, uint64_t *value)
 {
     char digits[DIGITS + 1] = "";
-    if (pair.size != name.size + 1 + DIGITS || !hm_bytes_begin(pair, name) ||
+    if (pair.size != name.size + 1 + DIGITS || !hm_bytes_has_prefix(pair, name) ||
         pair.data[name.size] != '=') {
         return false;
     }

@@ -33,7 +33,7 @@ static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     struct hm_bytes path = {r->uri.data, r->uri.len};
     struct hm_bytes begin = hm_bytes_of_text("/.well-known/acme-challenge/");
     const char *found = NULL;
-    if (hm_bytes_begin(path, begin)) {
+    if (hm_bytes_has_prefix(path, begin)) {
         hm_buf_printf(&name, " %.*s:%.*s.", HM_TEXT(site), (int)(path.size - begin.size),
                       (const char *)path.data + begin.size);
         (void)!hm_certificate_find(&ngx_hivemind_certificates, HM_ROUTE_VHOST,

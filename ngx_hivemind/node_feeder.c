@@ -127,7 +127,7 @@ static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own
 /* Restores a lost allowlist to the cluster. The write is rejected if the rule exists by then. */
 static void write_lost_rule(struct hm_bytes site, struct hm_bytes networks)
 {
-    struct hm_module_change change = {hm_name_of(HM_SCOPE_CLOSED), site, true, networks};
+    struct hm_module_change change = {hm_name_of(HM_SCOPE_VHOST_ALLOWLISTS), site, true, networks};
     hm_module_log(only->https.ctx, HM_LOG_ERROR, "restoring lost IP allowlist", "site=%.*s",
                   HM_TEXT(site));
     hm_module_write(only->https.ctx,

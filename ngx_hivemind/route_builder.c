@@ -34,7 +34,8 @@ void hm_route_builder_note(struct hm_route_builder *follow, const struct hm_chan
 {
     if (note->kind == HM_CHANGE_SERVICE) {
         add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(&note->name));
-    } else if (note->kind == HM_CHANGE_VHOST || hm_name_is(&note->scope, HM_SCOPE_CLOSED)) {
+    } else if (note->kind == HM_CHANGE_VHOST ||
+               hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
         add_name(follow, HM_ROUTE_VHOST, note->key);
     } else if (note->kind == HM_CHANGE_ALL) {
         follow->all = true;
@@ -59,7 +60,7 @@ static void add_all(struct hm_route_builder *follow, const struct hm_table *tabl
     }
     for (int closed = 0; closed < 2; closed++) {
         struct hm_range range =
-            hm_records_range(&view->records, closed ? HM_SCOPE_CLOSED : HM_SCOPE_VHOSTS);
+            hm_records_range(&view->records, closed ? HM_SCOPE_VHOST_ALLOWLISTS : HM_SCOPE_VHOSTS);
         for (size_t i = range.first; i < range.end; i++) {
             add_name(follow, HM_ROUTE_VHOST, view->records.items[i]->key);
         }
@@ -219,7 +220,7 @@ static void make_site(const struct hm_route_builder *follow, struct hm_bytes sit
     struct hm_rules_draft draft = {.site = site, .history = follow->history};
     struct hm_name service = {0}, owner = before->data ? hm_route_service(before) : service;
     struct hm_bytes had = before->data ? hm_route_rules(before) : (struct hm_bytes){0};
-    const struct hm_record *closed = hm_records_of(&view->records, HM_SCOPE_CLOSED, site);
+    const struct hm_record *closed = hm_records_of(&view->records, HM_SCOPE_VHOST_ALLOWLISTS, site);
     if (hm_catalog_vhost(catalog, site, &service)) {
         hm_catalog_site_instances(catalog, &service, site, add_rules, &draft);
     }
@@ -228,7 +229,7 @@ static void make_site(const struct hm_route_builder *follow, struct hm_bytes sit
     bool keeps = !draft.is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
     if (closed && !draft.has_audience) {
         hm_rules_add_networks(&draft.text, closed->value);
-        keeps = keeps && hm_bytes_begin(had, hm_bytes_of_text(HM_RULE_ALLOWLIST));
+        keeps = keeps && hm_bytes_has_prefix(had, hm_bytes_of_text(HM_RULE_ALLOWLIST));
     } else if (old.data && !closed && !draft.is_opened) {
         hm_rules_add_networks(&draft.text, old);
         draft.history = then;

@@ -165,9 +165,9 @@ struct hm_bytes hm_text_before_commands(struct hm_bytes text)
     for (size_t i = 0, clause = 0; i < text.size; i++) {
         struct hm_bytes rest = {text.data + i, text.size - i};
         bool is_plain = isalnum(*rest.data) || memchr(" .,:;-_()[]", *rest.data, 11) ||
-                        hm_bytes_begin(rest, hm_bytes_of_text("'s "));
+                        hm_bytes_has_prefix(rest, hm_bytes_of_text("'s "));
         clause = i && *rest.data == ' ' && strchr(":;", text.data[i - 1]) ? i - 1 : clause;
-        if (!is_plain || hm_bytes_begin(rest, hm_bytes_of_text("hivemind "))) {
+        if (!is_plain || hm_bytes_has_prefix(rest, hm_bytes_of_text("hivemind "))) {
             text.size = clause;
         }
     }

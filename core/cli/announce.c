@@ -384,7 +384,7 @@ static struct hm_bytes find_zone(struct hm_given *given)
     if (query_quietly(given, &query, HM_MSG_status_reply, &reply)) {
         for (uint32_t i = 0; i < reply.status_reply.details_count && zone.size == 0; i++) {
             struct hm_bytes key = reply.status_reply.details[i].key;
-            if (hm_bytes_begin(key, prefix)) {
+            if (hm_bytes_has_prefix(key, prefix)) {
                 zone = (struct hm_bytes){key.data + prefix.size, key.size - prefix.size};
             }
         }

@@ -102,7 +102,7 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
     HM_LOCAL(hm_loader, loader);
     hm_loader_add_defaults(&loader);
     HM_EACH(without_module, HM_COUNT(without_module), name) {
-        near = hm_text_closer(word, near, *name);
+        near = hm_text_best_match(word, near, *name);
     }
     if ((near && strcmp(word, near) == 0) ||
         (hm_conf_name_fits(HM_CONF_LABEL, word) && hm_loader_is_role(&loader, word))) {
@@ -110,7 +110,7 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
     }
     HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
     HM_EACH(known.items, known.count, name) {
-        near = hm_loader_is_role(&loader, *name) ? hm_text_closer(word, near, *name) : near;
+        near = hm_loader_is_role(&loader, *name) ? hm_text_best_match(word, near, *name) : near;
     }
     if (near) {
         hm_buf_printf(hint, "; did you mean '%s'?", near);
@@ -338,7 +338,7 @@ static int confirm_control_node(struct hm_given *given, const struct hm_name *na
                                   one, hm_name_equal_nocase(&one->member.name, name))
                         : NULL;
     if (!found || !hm_member_has_role(&found->member, "control") ||
-        hm_bytes_begin(found->state, hm_bytes_of_text("stopping"))) {
+        hm_bytes_has_prefix(found->state, hm_bytes_of_text("stopping"))) {
         return code;
     }
     const struct hm_member_view *self = hm_client_find_self(&reply.members_reply);

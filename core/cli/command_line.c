@@ -149,7 +149,7 @@ static int unknown_command(const struct hm_command *group, const char *path, con
             nearest = (*verb)->name; /* "key add" for "key" */
             break;
         }
-        nearest = hm_text_closer(word, nearest, (*verb)->name);
+        nearest = hm_text_best_match(word, nearest, (*verb)->name);
     }
     if (word[0] == '-') {
         hm_complain("option %s must come after the command: `%s COMMAND [OPTION...]`",

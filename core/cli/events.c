@@ -202,7 +202,7 @@ static void run_command(const char *command, const json_t *event)
     HM_LOCAL(hm_buf, input);
     HM_LOCAL(hm_program_result, result);
     const char *kind = hm_json_text_at(event, "kind");
-    hm_json_append_shown(event, JSON_COMPACT, &input);
+    hm_json_append_escaped(event, JSON_COMPACT, &input);
     hm_put_u8(&input, '\n');
     enum hm_status status =
         hm_program_run_with_input((const char *const[]){"/bin/sh", "-c", command, NULL},

@@ -304,7 +304,7 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
         hm_text_put_word(&line, text);
     }
     for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, text);) {
-        if (hm_bytes_begin(hm_bytes_of_text(text), hm_bytes_of_text(HM_CHECK_TAG "told"))) {
+        if (hm_bytes_has_prefix(hm_bytes_of_text(text), hm_bytes_of_text(HM_CHECK_TAG "told"))) {
             return; /* announced by a container or by the application itself */
         }
         lacks_check &= strncmp(text, HM_CHECK_TAG, strlen(HM_CHECK_TAG)) != 0;
@@ -340,7 +340,7 @@ static void put_instances(struct hm_given *given, const struct hm_id *host, stru
             .tags_count = one->tags_count,
             .vhosts = one->vhosts,
             .vhosts_count = one->vhosts_count,
-            .draining = hm_bytes_begin(one->reason, hm_bytes_of_text("draining"))};
+            .draining = hm_bytes_has_prefix(one->reason, hm_bytes_of_text("draining"))};
         if (hm_id_equal(&one->host_id, host)) {
             put_announce(&service, lines);
         }

@@ -22,7 +22,7 @@ struct renderer {
 
 static bool begins_with(struct hm_bytes line, const char *text)
 {
-    return hm_bytes_begin(line, hm_bytes_of_text(text));
+    return hm_bytes_has_prefix(line, hm_bytes_of_text(text));
 }
 
 static struct hm_bytes skip_bytes(struct hm_bytes line, size_t count)

@@ -17,6 +17,7 @@ cli_files = files(
   'common_options.c',
   'completion.c',
   'declared_services.c',
+  'deprecated_symbols.c',
   'emit.c',
   'event_cursor.c',
   'events.c',

@@ -78,7 +78,7 @@ static int run_request(struct hm_given *given)
 
 static bool is_drained(const struct hm_instance_view *instance)
 {
-    return hm_bytes_begin(instance->reason, hm_bytes_of_text("draining"));
+    return hm_bytes_has_prefix(instance->reason, hm_bytes_of_text("draining"));
 }
 
 /* Returns true if the instance serves this virtual host. An empty `site` matches any. */

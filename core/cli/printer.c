@@ -41,7 +41,7 @@ int hm_client_show(struct hm_given *given, const struct hm_message *request, uin
 static void print_json(json_t *json, size_t flags)
 {
     HM_LOCAL(hm_buf, text);
-    hm_json_append_shown(json, flags, &text);
+    hm_json_append_escaped(json, flags, &text);
     hm_put_u8(&text, '\n');
     fwrite(text.data, 1, text.size, stdout);
     json_decref(json);

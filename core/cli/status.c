@@ -13,8 +13,8 @@ static bool is_counter(const struct hm_pair *field)
         is_number = is_number && field->value.data[i] >= '0' && field->value.data[i] <= '9';
     }
     return is_number && memchr(field->key.data, '.', field->key.size) &&
-           !hm_bytes_begin(field->key, hm_bytes_of_text("control.")) &&
-           !hm_bytes_begin(field->key, hm_bytes_of_text("removal_brake."));
+           !hm_bytes_has_prefix(field->key, hm_bytes_of_text("control.")) &&
+           !hm_bytes_has_prefix(field->key, hm_bytes_of_text("removal_brake."));
 }
 
 static void print_fields(const struct hm_status_reply *reply, bool all)

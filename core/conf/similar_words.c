@@ -39,7 +39,7 @@ size_t hm_conf_distance(const char *a, const char *b)
     return above[b_size];
 }
 
-const char *hm_text_closer(const char *word, const char *best, const char *candidate)
+const char *hm_text_best_match(const char *word, const char *best, const char *candidate)
 {
     size_t allowed = strlen(word) < 4 ? 1 : hm_min(strlen(word) / 3 + 1, 3);
     /* At least half of a short word must match: "ttl" is not a misspelling of "tcp". */

@@ -113,7 +113,7 @@ bool hm_conf_check_choice(const struct hm_conf_node *node, const char *what,
         if (strcmp(node->text, choices[i]) == 0) {
             return true;
         }
-        best = hm_text_closer(node->text, best, choices[i]);
+        best = hm_text_best_match(node->text, best, choices[i]);
     }
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "unknown %s %s", what, HM_QUOTED(node->text));

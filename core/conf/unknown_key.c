@@ -32,7 +32,7 @@ void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_sche
 {
     const char *best = NULL;
     for (size_t i = 0; i < schema->count; i++) {
-        best = hm_text_closer(name, best, schema->keys[i].name);
+        best = hm_text_best_match(name, best, schema->keys[i].name);
     }
     /* Only a node's file has roles. Requests and settings of DNS filters are parsed here, too. */
     bool accepts_modules = schema == conf->schema && hm_conf_row(schema, "roles");

@@ -268,7 +268,7 @@ static bool read_choice(const struct hm_conf_key *key, const char *text, struct 
         if (strcmp(text, *choice) == 0) {
             return true;
         }
-        best = hm_text_closer(text, best, *choice);
+        best = hm_text_best_match(text, best, *choice);
     }
     if (best) {
         hm_buf_printf(why, "unknown value %s: did you mean '%s'?", HM_QUOTED(text), best);

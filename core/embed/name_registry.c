@@ -260,7 +260,7 @@ static bool visit_entry(void *context, const struct names_entry *entry)
     char name[NAMES_TEXT_BYTES_MAX + 1];
     char owner[NAMES_TEXT_BYTES_MAX + 1];
     struct hm_bytes text = names_name(entry);
-    if (!hm_bytes_begin(text, visit->prefix)) {
+    if (!hm_bytes_has_prefix(text, visit->prefix)) {
         return false; /* all names with the prefix were visited */
     }
     return visit->visit(visit->context,

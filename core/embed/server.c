@@ -75,7 +75,7 @@ static void on_refused(void *, const struct hm_addr *)
 {
 }
 
-void hivemind_lost(struct hivemind_server *server, const char *address)
+void hivemind_report_disconnect(struct hivemind_server *server, const char *address)
 {
     struct hm_addr addr;
     if (server->started && hm_addr_parse(address, 0, &addr)) {

@@ -10,6 +10,7 @@ plugin_headers = files(
   'hivemind/command.h',
   'hivemind/conf.h',
   'hivemind/control.h',
+  'hivemind/deprecated.h',
   'hivemind/dns.h',
   'hivemind/dns_records.h',
   'hivemind/dns_requests.h',

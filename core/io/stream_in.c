@@ -209,7 +209,7 @@ static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
 {
     if (link->handshake == NULL) {
         return hm_id_is_none(&link->peer_key) ||
-               hm_bytes_begin(payload, (struct hm_bytes){link->peer.bytes, sizeof link->peer});
+               hm_bytes_has_prefix(payload, (struct hm_bytes){link->peer.bytes, sizeof link->peer});
     }
     bool good = hm_hello_read(link->handshake, payload, &link->seal, &link->peer_key) &&
                 !hm_transport_is_impostor(link->transport, link->handshake);

@@ -66,8 +66,8 @@ static struct hm_bytes find_failure(const struct hm_buf *output)
     struct hm_bytes line = {0};
     bool is_step = true;
     while (is_step && hm_text_line(&rest, &line)) {
-        is_step =
-            HM_FIND(steps, HM_COUNT(steps), step, hm_bytes_begin(line, hm_bytes_of_text(*step)));
+        is_step = HM_FIND(steps, HM_COUNT(steps), step,
+                          hm_bytes_has_prefix(line, hm_bytes_of_text(*step)));
     }
     return line;
 }

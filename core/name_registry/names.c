@@ -167,7 +167,7 @@ static bool add_to_page(void *context, const struct names_entry *entry)
 {
     struct page *page = context;
     struct hm_bytes name = names_name(entry);
-    if (!hm_bytes_begin(name, page->list->prefix)) {
+    if (!hm_bytes_has_prefix(name, page->list->prefix)) {
         return false;
     }
     if (hm_bytes_equal(name, page->list->after)) {

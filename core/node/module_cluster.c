@@ -193,7 +193,7 @@ void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_n
     }
 }
 
-bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *addr)
+bool hm_module_is_reachable(const struct hm_module_ctx *ctx, const struct hm_addr *addr)
 {
     return ctx->node->catalog && hm_catalog_reaches(&ctx->node->config.addr, addr);
 }

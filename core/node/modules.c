@@ -326,7 +326,7 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
 
 static bool is_important_field(struct hm_bytes key)
 {
-    return hm_bytes_begin(key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING)) ||
+    return hm_bytes_has_prefix(key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING)) ||
            hm_bytes_equal(key, hm_bytes_of_text(HM_STATUS_FIELD_UNREPLICATED)) ||
            hm_bytes_equal(key, hm_bytes_of_text(HM_STATUS_FIELD_MORE));
 }
@@ -352,7 +352,7 @@ void hm_modules_add_status_field(struct hm_node *node, const char *key, const ch
         hm_bytes_free(details->items[place - 1].value);
         details->items[place - 1] = details->items[--details->count];
     }
-    if (hm_bytes_begin(hm_bytes_of_text(key), hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
+    if (hm_bytes_has_prefix(hm_bytes_of_text(key), hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
         hm_text_put_finding(&value, format, arguments);
     } else {
         vsnprintf(text, sizeof text, format, arguments);

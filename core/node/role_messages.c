@@ -80,7 +80,7 @@ static bool authorize_request(struct hm_module_ctx *ctx, const struct hm_role_re
             request->role, type->name, sender == HM_SENT_BY_CLIENT ? "a client" : "this node");
         return false;
     }
-    return type->access == HM_ACCESS_ANY || hm_module_may_command(ctx, request);
+    return type->access == HM_ACCESS_ANY || hm_module_authorize_command(ctx, request);
 }
 
 enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_request *request,
@@ -134,7 +134,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
                        &(struct hm_message){.kind = HM_MSG_answer, .answer = answer});
 }
 
-bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+bool hm_module_authorize_command(struct hm_module_ctx *ctx, const struct hm_role_request *request)
 {
     return request->is_federated ||
            hm_incoming_may_command(ctx->node, request->token, &request->from, request->role);

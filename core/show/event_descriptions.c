@@ -153,7 +153,7 @@ static void put_authorization(struct hm_buf *out, const struct hm_change *change
         hm_buf_append_text(out, change->present ? " changed" : " deleted");
         return;
     }
-    if (hm_bytes_begin(change->key, hm_bytes_of_text("demoted/"))) {
+    if (hm_bytes_has_prefix(change->key, hm_bytes_of_text("demoted/"))) {
         hm_buf_printf(out, " invalidates the earlier tokens of %s", authorization.name.text);
         return;
     }

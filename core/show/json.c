@@ -80,7 +80,7 @@ void hm_json_append(const json_t *json, size_t flags, struct hm_buf *out)
     json_dump_callback(json, append_output, &(struct printer){out, false}, flags | JSON_ENCODE_ANY);
 }
 
-void hm_json_append_shown(const json_t *json, size_t flags, struct hm_buf *out)
+void hm_json_append_escaped(const json_t *json, size_t flags, struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, text);
     hm_json_append(json, flags, &text);

@@ -136,7 +136,7 @@ static bool is_core_scope(const struct hm_name *scope)
 static bool may_write(const struct hm_state *state, const struct hm_change *change,
                       struct hm_outcome *out)
 {
-    bool modifies_allowlist = hm_name_is(&change->scope, HM_SCOPE_CLOSED) &&
+    bool modifies_allowlist = hm_name_is(&change->scope, HM_SCOPE_VHOST_ALLOWLISTS) &&
                               hm_records_find(&state->view.records, &change->scope, change->key);
     if (is_core_scope(&change->scope) || modifies_allowlist || change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' cannot be written directly",

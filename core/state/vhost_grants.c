@@ -141,8 +141,8 @@ static bool explain_restricted(const struct hm_state *state, const struct sites 
                                const struct hm_claim *claim, char *reason)
 {
     HM_LOCAL(hm_buf, list);
-    if (!hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key) || !sites->is_read ||
-        audience_of(sites, claim, &list) != HM_FOR_UNSAID) {
+    if (!hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, claim->key) ||
+        !sites->is_read || audience_of(sites, claim, &list) != HM_FOR_UNSAID) {
         return false;
     }
     snprintf(reason, HM_REASON_BYTES,
@@ -231,7 +231,8 @@ static void list_retained(const struct hm_state *state, const struct hm_host_con
     bool would_open = count && has_public_tag(config, &refusal->service);
     for (uint32_t i = 0; i < count; i++) {
         if (hm_name_equal(&kept[i].owner, &refusal->service) &&
-            !(would_open && hm_records_of(&state->view.records, HM_SCOPE_CLOSED, kept[i].key))) {
+            !(would_open &&
+              hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, kept[i].key))) {
             refusal->kept[refusal->kept_count++].name = kept[i].key;
         }
     }
@@ -306,7 +307,7 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
 
 static bool has_room_for_rule(const struct hm_state *state)
 {
-    struct hm_range range = hm_records_range(&state->view.records, HM_SCOPE_CLOSED);
+    struct hm_range range = hm_records_range(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS);
     return range.end - range.first < CLOSED_MAX;
 }
 
@@ -316,19 +317,21 @@ static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm
 {
     HM_LOCAL(hm_buf, text);
     const struct hm_records *records = &state->view.records;
-    bool looks = has_room_for_rule(state) && !hm_records_of(records, HM_SCOPE_CLOSED, name);
+    bool looks =
+        has_room_for_rule(state) && !hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, name);
     for (size_t at = 1; looks && at < name.size; at++) {
         if (name.data[at] != '.') {
             continue;
         }
         hm_buf_clear(&text);
         hm_buf_printf(&text, "*%.*s", (int)(name.size - at), (const char *)name.data + at);
-        const struct hm_record *rule = hm_records_of(records, HM_SCOPE_CLOSED, hm_buf_view(&text));
+        const struct hm_record *rule =
+            hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, hm_buf_view(&text));
         looks = !rule && !hm_state_find_vhost(state, hm_buf_view(&text));
         if (rule) {
             hm_buf_set(&text, rule->value);
             struct hm_bytes networks = hm_buf_view(&text);
-            hm_state_emit_record(state, HM_SCOPE_CLOSED, name, &networks, out);
+            hm_state_emit_record(state, HM_SCOPE_VHOST_ALLOWLISTS, name, &networks, out);
         }
     }
 }
@@ -576,13 +579,14 @@ static bool keep_rule(struct hm_state *state, const struct sites *sites,
     HM_LOCAL(hm_buf, list);
     enum hm_audience audience = audience_of(sites, claim, &list);
     struct hm_bytes networks = hm_buf_view(&list);
-    const struct hm_record *kept = hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key);
+    const struct hm_record *kept =
+        hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, claim->key);
     bool has_room = kept || has_room_for_rule(state);
     if (audience == HM_FOR_ANYBODY && kept) {
-        hm_state_emit_record(state, HM_SCOPE_CLOSED, claim->key, NULL, out);
+        hm_state_emit_record(state, HM_SCOPE_VHOST_ALLOWLISTS, claim->key, NULL, out);
     } else if (audience == HM_FOR_LISTED &&
                (kept ? !hm_bytes_equal(kept->value, networks) : has_room)) {
-        hm_state_emit_record(state, HM_SCOPE_CLOSED, claim->key, &networks, out);
+        hm_state_emit_record(state, HM_SCOPE_VHOST_ALLOWLISTS, claim->key, &networks, out);
     }
     return has_room || audience != HM_FOR_LISTED;
 }
@@ -610,7 +614,7 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
  * their IP allowlists immediately, so that new names below them inherit those lists. */
 static size_t round_of(struct hm_bytes name)
 {
-    bool is_early = hm_bytes_begin(name, hm_bytes_of_text("*."));
+    bool is_early = hm_bytes_has_prefix(name, hm_bytes_of_text("*."));
     return is_early ? hm_min(HM_SUM(name.data, name.size, character, *character == '.'),
                              GRANT_ROUNDS - 1)
                     : GRANT_ROUNDS;

@@ -275,7 +275,8 @@ bool hm_view_zone_is_given_up(const struct hm_view *view, struct hm_bytes zone)
     hm_buf_printf(&head, "%.*s ", HM_TEXT(zone));
     size_t at = hm_records_after(&view->records, &scope, hm_buf_view(&head));
     return named.first < named.end &&
-           (at == named.end || !hm_bytes_begin(view->records.items[at]->key, hm_buf_view(&head)));
+           (at == named.end ||
+            !hm_bytes_has_prefix(view->records.items[at]->key, hm_buf_view(&head)));
 }
 
 void hm_view_clear(struct hm_view *view)

@@ -41,7 +41,7 @@ static bool check_tags(const struct hm_service *service, struct hm_buf *why)
             hm_buf_append_text(why, HM_NO_TAG);
             return false;
         }
-        bool is_address = hm_bytes_begin(tag, hm_bytes_of_text(HM_ADDRESS_TAG));
+        bool is_address = hm_bytes_has_prefix(tag, hm_bytes_of_text(HM_ADDRESS_TAG));
         address_count += is_address;
         if (is_address && (address_count > 1 || hm_addr_is_none(&address))) {
             append_quoted(why, tag);

@@ -130,7 +130,7 @@ const char *hm_path_route_service(const char *tag)
 
 bool hm_path_has_prefix(struct hm_bytes path, struct hm_bytes prefix)
 {
-    return hm_bytes_begin(path, prefix) &&
+    return hm_bytes_has_prefix(path, prefix) &&
            (path.size == prefix.size || path.data[prefix.size] == '/' ||
             prefix.data[prefix.size - 1] == '/');
 }

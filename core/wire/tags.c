@@ -16,7 +16,7 @@
 bool hm_tag_is_valid(struct hm_bytes tag)
 {
     return tag.size > 0 && tag.size <= HM_TAG_BYTES_MAX && hm_utf8_is_plain(tag) &&
-           !hm_bytes_begin(tag, hm_bytes_of_text(CUT));
+           !hm_bytes_has_prefix(tag, hm_bytes_of_text(CUT));
 }
 
 bool hm_tags_add(struct hm_label *tags, uint32_t *count, const char *text)
@@ -64,8 +64,8 @@ bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
     while (goes_on) {
         struct hm_bytes part = hm_name_bytes(&tags[(*at)++].name);
         size_t skipped = size ? CUT_BYTES : 0;
-        goes_on =
-            *at < count && hm_bytes_begin(hm_name_bytes(&tags[*at].name), hm_bytes_of_text(CUT));
+        goes_on = *at < count &&
+                  hm_bytes_has_prefix(hm_name_bytes(&tags[*at].name), hm_bytes_of_text(CUT));
         part.size -= goes_on && part.size >= skipped + CUT_BYTES ? CUT_BYTES : 0;
         size_t more = hm_min(part.size - skipped, HM_TAG_BYTES_MAX - size);
         memcpy(out + size, part.data + skipped, more);

@@ -86,7 +86,7 @@ static bool collect_host(void *context, const struct hm_name *name, struct hm_dn
     struct hm_module_host host;
     bool there = hm_module_find_host(ctx, name, &host);
     if (there) {
-        hm_dns_collect_host(&host, hm_module_reaches(ctx, host.addr), out);
+        hm_dns_collect_host(&host, hm_module_is_reachable(ctx, host.addr), out);
     }
     return there;
 }
@@ -239,7 +239,7 @@ static bool is_public_site(const struct hm_module_ctx *ctx, const struct hm_dns_
 {
     return HM_FIND(proxies->addresses, proxies->address_count, proxy,
                    !hm_addr_is_none(&proxy->public_addr)) &&
-           !hm_role_record(ctx, HM_SCOPE_CLOSED, site);
+           !hm_role_record(ctx, HM_SCOPE_VHOST_ALLOWLISTS, site);
 }
 
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
@@ -407,9 +407,10 @@ uint32_t hm_dns_cluster_serial(const struct hm_module_ctx *ctx)
 {
     const struct hm_records *records = hm_module_records(ctx);
     static const char *const scopes[] = {
-        HM_SCOPE_HOSTS,         HM_SCOPE_HOST_ADDRESSES, HM_SCOPE_VHOSTS,      HM_SCOPE_CONSUMERS,
-        HM_DNS_SCOPE_ZONES,     HM_DNS_SCOPE_NAMED,      HM_DNS_SCOPE_RECORDS, HM_DNS_SCOPE_OPTIONS,
-        HM_DNS_SCOPE_APPROVALS, HM_NGINX_SCOPE_PUBLIC,   HM_SCOPE_CLOSED};
+        HM_SCOPE_HOSTS,        HM_SCOPE_HOST_ADDRESSES,  HM_SCOPE_VHOSTS,
+        HM_SCOPE_CONSUMERS,    HM_DNS_SCOPE_ZONES,       HM_DNS_SCOPE_NAMED,
+        HM_DNS_SCOPE_RECORDS,  HM_DNS_SCOPE_OPTIONS,     HM_DNS_SCOPE_APPROVALS,
+        HM_NGINX_SCOPE_PUBLIC, HM_SCOPE_VHOST_ALLOWLISTS};
     uint64_t sum = hm_dns_role_records_version(records);
     for (size_t i = 0; i < HM_COUNT(scopes); i++) {
         struct hm_name scope = hm_name_of(scopes[i]);

@@ -297,7 +297,7 @@ bool hm_dns_synthesis_follow(struct hm_dns_synthesis *composer, const struct hm_
         differs = hm_dns_delegations_differ(&composer->delegations, &zones, ctx, note->key);
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_NAMED)) {
         return follow_servers(composer, &zones, hm_dns_key_zone(note->key));
-    } else if (hm_name_is(&note->scope, HM_SCOPE_CLOSED)) {
+    } else if (hm_name_is(&note->scope, HM_SCOPE_VHOST_ALLOWLISTS)) {
         add_name(composer, note->key); /* the allowlist selects public or private addresses */
     } else if (hm_dns_lists_servers(&note->scope) ||
                hm_name_is(&note->scope, HM_NGINX_SCOPE_PUBLIC)) {

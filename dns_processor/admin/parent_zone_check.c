@@ -29,7 +29,7 @@ static bool is_record(struct hm_bytes wanted, const struct hm_bytes *data, const
     while (type[-1] != ' ') {
         type--;
     }
-    return hm_bytes_begin(
+    return hm_bytes_has_prefix(
         wanted, is_sha256 ? hm_bytes_of_text(text)
                           : (struct hm_bytes){(const uint8_t *)text, (size_t)(type - text)});
 }
@@ -137,7 +137,7 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
     enum answer answer = hm_addr_is_none(&resolver.server) ? NO_ANSWER : ANSWERED;
     bool is_signed = false;
     HM_EACH(doctor->status.details, doctor->status.details_count, field) {
-        if (!hm_bytes_begin(field->key, head)) {
+        if (!hm_bytes_has_prefix(field->key, head)) {
             continue;
         }
         char zone[256], key[300];

@@ -184,7 +184,7 @@ void hm_check_signatures(struct hm_doctor *doctor)
 {
     struct hm_bytes head = hm_bytes_of_text("dns.signatures.");
     HM_EACH(doctor->status.details, doctor->status.details_count, field) {
-        if (!hm_bytes_begin(field->key, head)) {
+        if (!hm_bytes_has_prefix(field->key, head)) {
             continue;
         }
         hm_doctor_problem(doctor, "the signatures of zone %.*s %.*s",

@@ -298,7 +298,7 @@ static void get_self(struct hm_http_call *call, const struct hm_message *reply)
         const struct hm_members_reply *members = &reply->members_reply;
         const struct hm_member_view *self =
             HM_FIND(members->members, members->members_count, view,
-                    hm_bytes_begin(view->state, hm_bytes_of_text("self")));
+                    hm_bytes_has_prefix(view->state, hm_bytes_of_text("self")));
         if (self) {
             hm_http_respond(call, 200, self_json(&self->member));
         } else {

@@ -65,7 +65,7 @@ static bool cut_id(const struct hm_http_instance *service, const char *id, struc
     bool is_named = false;
     for (uint32_t at = 0; !is_named && next_check(service, &at, &tag, own);) {
         size_t size = strlen(tag.id);
-        is_named = size && hm_bytes_begin(*found, hm_bytes_of_text(tag.id)) &&
+        is_named = size && hm_bytes_has_prefix(*found, hm_bytes_of_text(tag.id)) &&
                    found->size > size + 2 && found->data[size] == ':';
         if (is_named) {
             *found = (struct hm_bytes){found->data + size + 2, found->size - size - 2};
@@ -79,7 +79,7 @@ static bool cut_id(const struct hm_http_instance *service, const char *id, struc
  * unchanged, because schedulers restart applications whose checks fail. */
 static bool is_drained(const struct hm_http_instance *service)
 {
-    return hm_bytes_begin(service->instance->reason, hm_bytes_of_text("draining"));
+    return hm_bytes_has_prefix(service->instance->reason, hm_bytes_of_text("draining"));
 }
 
 /* Returns a failing check's output, or empty if it passes. If the host reported nothing, all

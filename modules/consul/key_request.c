@@ -36,7 +36,8 @@ static struct hm_range find_addressed(const struct run *run)
     size_t end = hm_records_after(run->records, &scope, request->key);
     struct hm_range range = {end - (find_record(run, request->scope, request->key) != NULL), end};
     size_t last = request->recurse ? hm_records_range(run->records, request->scope).end : end;
-    while (range.end < last && hm_bytes_begin(run->records->items[range.end]->key, request->key)) {
+    while (range.end < last &&
+           hm_bytes_has_prefix(run->records->items[range.end]->key, request->key)) {
         range.end++;
     }
     return range;

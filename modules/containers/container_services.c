@@ -308,7 +308,7 @@ static enum hm_health find_fault(const struct hm_container *container,
     bool is_known =
         strcmp(status, "healthy") == 0 ||
         HM_FIND(announce->tags + 1, announce->tags_count - 1, tag,
-                hm_bytes_begin(hm_name_bytes(&tag->name), hm_bytes_of_text(HM_CHECK_TAG)));
+                hm_bytes_has_prefix(hm_name_bytes(&tag->name), hm_bytes_of_text(HM_CHECK_TAG)));
     bool looks = container->stops_until || (port && !is_known && now >= label->open_until);
     if (looks && !(port && hm_port_lookup_is_inside(container->pid, port))) {
         hm_buf_printf(why, "nothing is listening on container port %u%s", port,

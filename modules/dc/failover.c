@@ -117,7 +117,7 @@ static void delete_stale_offers(struct hm_module_ctx *ctx, const struct hm_gip_s
     bool is_full = hm_role_next_record(ctx, HM_DC_SCOPE, &(size_t){HM_DC_PEERS_MAX});
     for (size_t index = 0;
          index <= HM_DC_PEERS_MAX && (record = hm_role_next_record(ctx, HM_DC_SCOPE, &index));) {
-        bool is_offer = hm_bytes_begin(record->key, hm_bytes_of_text(HM_GIP_OFFERS)) &&
+        bool is_offer = hm_bytes_has_prefix(record->key, hm_bytes_of_text(HM_GIP_OFFERS)) &&
                         hm_text_copy(record->key, key, sizeof key);
         if (is_offer
                 ? !HM_FIND(sites, count, site, hm_name_is(site->name, key + strlen(HM_GIP_OFFERS)))

@@ -314,8 +314,8 @@ void hm_offer_builder_begin(struct hm_offer_builder *builder, const struct hm_mo
 
     const struct hm_module_record *record;
     /* Ignore challenges from before an nginx node was revoked, because it may have written them. */
-    const struct hm_module_record *exposure =
-        hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED HM_NGINX_ROLE));
+    const struct hm_module_record *exposure = hm_role_record(
+        ctx, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED_SECRETS_PREFIX HM_NGINX_ROLE));
     for (size_t index = 0;
          (record = hm_role_next_record(ctx, HM_DC_LOCAL_CHALLENGES_SCOPE, &index));) {
         HM_LOCAL(hm_arena, arena);

@@ -28,7 +28,7 @@ static void append_last_log_line(const struct hm_doctor *doctor, struct hm_buf *
         struct hm_bytes text = hm_buf_view(&result.output);
         struct hm_bytes line;
         if (hm_text_line(&text, &line) && line.size &&
-            !hm_bytes_begin(
+            !hm_bytes_has_prefix(
                 line, hm_bytes_of_text("ts="))) { /* a regular log line, not the fatal error */
             hm_buf_printf(out, ". Fix this error first: %.*s", HM_TEXT(line));
         }

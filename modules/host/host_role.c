@@ -418,7 +418,7 @@ static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_requ
     if (may && request->number == HM_HOST_DRAIN) {
         struct hm_role_request order = *request;
         order.role = "autoscaler"; /* any host could claim to have that role */
-        if (!hm_module_may_command(ctx, &order)) {
+        if (!hm_module_authorize_command(ctx, &order)) {
             return;
         }
         hm_host_do(hm_module_state(ctx), &(struct hm_host_request){&drain, 0});

@@ -231,8 +231,9 @@ static bool includes_event(const struct hm_http_event_stream *stream,
     if (stream->host != 0 && stream->host != event->host) {
         return false;
     }
-    if (stream->prefix && !hm_bytes_begin((struct hm_bytes){event->frame.data, event->frame.size},
-                                          hm_bytes_of_text(stream->prefix))) {
+    if (stream->prefix &&
+        !hm_bytes_has_prefix((struct hm_bytes){event->frame.data, event->frame.size},
+                             hm_bytes_of_text(stream->prefix))) {
         return false;
     }
     return stream->service == 0 || HM_FIND(event->services, event->service_count, service,

@@ -105,7 +105,7 @@ static void refuse_unknown(struct hm_http_call *call, const struct hm_message *r
     const struct hm_instances_reply *all = &reply->instances_reply;
     const char *near = NULL;
     for (uint32_t i = 0; reply->kind == HM_MSG_instances_reply && i < all->instances_count; i++) {
-        near = hm_text_closer(name, near, all->instances[i].service.text);
+        near = hm_text_best_match(name, near, all->instances[i].service.text);
     }
     if (near) {
         hm_http_refuse(call, 404, "service %s is not registered; did you mean %s?", name, near);

@@ -55,7 +55,7 @@ static bool read_right(struct hm_bytes word, enum hm_http_permission *out, struc
             *out = (enum hm_http_permission)i;
             return true;
         }
-        near = hm_text_closer(text, near, names[i]);
+        near = hm_text_best_match(text, near, names[i]);
     }
     /* The message does not quote the word, which may be the token. */
     hm_buf_append_text(error, "the second field must be read, announce, write or admin");

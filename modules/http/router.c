@@ -67,7 +67,7 @@ static void suggest_path(const struct hm_http_route *const *routes,
             !hm_text_copy(part, words[spare], sizeof words[0])) {
             continue;
         }
-        const char *nearer = hm_text_closer(target->segments[0], near, words[spare]);
+        const char *nearer = hm_text_best_match(target->segments[0], near, words[spare]);
         if (nearer == words[spare]) {
             near = nearer;
             spare = 1 - spare;

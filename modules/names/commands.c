@@ -143,7 +143,7 @@ static void print_items(const struct hm_message *page, bool *any)
     size_t i;
     json_array_foreach(items, i, item) {
         HM_LOCAL(hm_buf, text);
-        hm_json_append_shown(item, JSON_COMPACT, &text);
+        hm_json_append_escaped(item, JSON_COMPACT, &text);
         printf("%c\n  %s", *any ? ',' : '[', hm_buf_text(&text));
         *any = true;
     }

@@ -54,7 +54,7 @@ static const struct hm_scope_rules scopes[] = {
      .is_owned = is_own_address},
     {.name = CERTIFICATE_SCOPE},
     {.name = "nginx" HM_CHALLENGES_SCOPE_SUFFIX, .records_max = 2048},
-    {.name = HM_SCOPE_CLOSED},
+    {.name = HM_SCOPE_VHOST_ALLOWLISTS},
     {0},
 };
 

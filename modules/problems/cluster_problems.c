@@ -51,7 +51,7 @@ static void check_health(struct report *report)
                            "permanently lost, see `hivemind help recovery`");
         hm_problem_set_command(&report->list, NULL, "hivemind control status");
     } else if (status->status != HM_OK ||
-               hm_bytes_begin(status->verdict, hm_bytes_of_text("healthy, but"))) {
+               hm_bytes_has_prefix(status->verdict, hm_bytes_of_text("healthy, but"))) {
         bool is_healthy = status->status == HM_OK;
         hm_problem_list_add(&report->list,
                             is_healthy ? HM_PROBLEM_NODE_WARNING : HM_PROBLEM_NODE_UNHEALTHY,
@@ -74,7 +74,7 @@ static void check_failing_roles(struct report *report)
     const struct hm_status_reply *status = &report->survey->status;
     const size_t skipped = strlen(HM_STATUS_FIELD_FAILING);
     HM_EACH(status->details, status->details_count, field) {
-        if (!hm_bytes_begin(field->key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
+        if (!hm_bytes_has_prefix(field->key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
             continue;
         }
         char *value = (char *)hm_arena_copy(&report->survey->arena, field->value).data;
@@ -202,7 +202,7 @@ static void check_service(struct report *report, const struct hm_instance_view *
     HM_LOCAL(hm_buf, reasons);
     HM_EACH(instances, count, instance) {
         bool is_starting = healthy && !instance->served && instance->health == HM_HEALTH_UNKNOWN;
-        bool is_draining = hm_bytes_begin(instance->reason, hm_bytes_of_text("draining"));
+        bool is_draining = hm_bytes_has_prefix(instance->reason, hm_bytes_of_text("draining"));
         if (!is_healthy(instance) && !is_starting && !is_draining && faulty++ < NAMED_MAX) {
             hm_buf_printf(&reasons, "%s%s: %.*s", reasons.size ? "; " : "", instance->host.text,
                           HM_TEXT(instance->reason));

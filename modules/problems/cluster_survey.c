@@ -32,7 +32,7 @@ bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const ch
 static bool is_member(const struct hm_cluster_survey *survey)
 {
     struct hm_bytes phase = hm_cluster_survey_status_field(survey, "phase");
-    return hm_text_is(phase, "ready") || hm_bytes_begin(phase, hm_bytes_of_text("member"));
+    return hm_text_is(phase, "ready") || hm_bytes_has_prefix(phase, hm_bytes_of_text("member"));
 }
 
 static bool make_role_query(const struct hm_cluster_survey *survey, struct hm_message *query)

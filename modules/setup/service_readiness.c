@@ -75,11 +75,11 @@ static enum hm_status query_and_close(struct hm_control_client *client, struct h
         status = (enum hm_status)reply.status_reply.status;
         HM_EACH(reply.status_reply.details, reply.status_reply.details_count, field) {
             enum hm_status refusal = hm_setup_read_refusal(field);
-            status = refusal != HM_OK                                            ? refusal
-                     : !hm_text_is(field->key, "phase")                          ? status
-                     : hm_bytes_begin(field->value, hm_bytes_of_text("joining")) ? HM_NOT_FOUND
-                     : hm_text_is(field->value, "stopping")                      ? HM_REMOVED
-                                                                                 : status;
+            status = refusal != HM_OK                                                 ? refusal
+                     : !hm_text_is(field->key, "phase")                               ? status
+                     : hm_bytes_has_prefix(field->value, hm_bytes_of_text("joining")) ? HM_NOT_FOUND
+                     : hm_text_is(field->value, "stopping")                           ? HM_REMOVED
+                                                                                      : status;
         }
     } else {
         status = HM_NOT_READY; /* no response, for example from a node that is exiting */

@@ -312,7 +312,7 @@ static int run_delete(struct hm_cli *cli)
 static void print_line(const json_t *value)
 {
     HM_LOCAL(hm_buf, text);
-    hm_json_append_shown(value, JSON_COMPACT, &text);
+    hm_json_append_escaped(value, JSON_COMPACT, &text);
     puts(hm_buf_text(&text));
 }
 

@@ -110,8 +110,8 @@ static enum hm_status set_position(struct hm_store_file *file, struct hm_store_c
 {
     const uint8_t *colon = memrchr(change->key.data, ':', change->key.size);
     struct hm_bytes list = {change->key.data, colon ? (size_t)(colon - change->key.data) + 1 : 0};
-    if (change->behind.size &&
-        !(hm_bytes_begin(change->behind, list) && hm_store_has_row(file, change->behind, now_ms))) {
+    if (change->behind.size && !(hm_bytes_has_prefix(change->behind, list) &&
+                                 hm_store_has_row(file, change->behind, now_ms))) {
         hm_buf_printf(why, "row %.*s does not exist in this list: reload the list",
                       HM_TEXT(change->behind));
         return HM_NOT_FOUND;

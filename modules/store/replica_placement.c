@@ -448,7 +448,7 @@ struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const st
     }
     for (const struct hm_store_dataset *one = store->datasets; one; one = one->next) {
         if (one->record.dataset.id) {
-            near = hm_text_closer(name->text, near, one->name.text);
+            near = hm_text_best_match(name->text, near, one->name.text);
         }
     }
     job->status = HM_NOT_FOUND;

@@ -152,7 +152,7 @@ static void add_ended(struct hm_store_file *file, const struct hm_store_read *re
         "ii", (int64_t)after_ms, now_ms);
     while (out->size <= ANSWER_BYTES_MAX && hm_store_step(file, statement)) {
         struct hm_bytes key = hm_store_column(statement, 0);
-        if (hm_bytes_begin(key, read->key)) {
+        if (hm_bytes_has_prefix(key, read->key)) {
             add_row(out, key, hm_bytes_of_text("null}"));
         }
     }
@@ -179,7 +179,7 @@ static enum hm_status answer_changes(struct hm_store_file *file, const struct hm
     hm_buf_append_text(out, "{\"rows\":[");
     while (after != UINT64_MAX && hm_store_step(file, statement)) {
         struct hm_bytes key = hm_store_column(statement, 0);
-        if (!hm_bytes_begin(key, read->key) ||
+        if (!hm_bytes_has_prefix(key, read->key) ||
             hm_store_decode(hm_store_column(statement, 1), HM_KIND_store_row, &arena, &message) !=
                 HM_OK ||
             !hm_row_lacked(&message.store_row, since, &arena).cells_count) {

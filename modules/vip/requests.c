@@ -219,7 +219,7 @@ static bool is_authorized(struct hm_module_ctx *ctx, const struct hm_role_reques
     if (request->number == HM_VIP_MAP_SITES) { /* the write needs this node's dns role */
         struct hm_role_request for_dns = *request;
         for_dns.role = "dns";
-        return hm_module_may_command(ctx, &for_dns);
+        return hm_module_authorize_command(ctx, &for_dns);
     }
     if (request->number == HM_VIP_ACQUIRE &&
         !(sender && hm_module_member_has_role(sender, "vip"))) {

@@ -60,7 +60,7 @@ static uint64_t write_order(const struct hm_https *https, struct hm_acme_challen
     HM_FORMAT(value, format);
     const struct hm_module_record *record =
         hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site));
-    bool is_wished = record && hm_bytes_begin(record->value, hm_bytes_of_text("+"));
+    bool is_wished = record && hm_bytes_has_prefix(record->value, hm_bytes_of_text("+"));
     hm_buf_printf(&marked, "%s%s", https->order.is_renewal || is_wished ? "+" : "", value);
     if (challenge) {
         hm_acme_challenges_encode(&(struct hm_acme_challenges){challenge, 1}, &encoded);
@@ -156,7 +156,7 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     hm_ms next = hm_orders_read(record->value, count, &words);
     /* Retry immediately if a reload interrupted the order, but only once. */
     bool is_cut = *count == 1 && !hm_text_is(site, https->order.site) &&
-                  hm_bytes_begin(hm_buf_view(&words), own) && words.data[own.size] == ' ';
+                  hm_bytes_has_prefix(hm_buf_view(&words), own) && words.data[own.size] == ' ';
     bool is_lost = hm_https_is_exposed(https, site) ||
                    (!has && !(sealed && hm_https_open(https, sealed->value, &text)));
     /* `hivemind https on` retries failed orders. */
@@ -185,7 +185,7 @@ static bool is_public(struct hm_bytes site)
 
 static bool is_wildcard(struct hm_bytes site)
 {
-    return hm_bytes_begin(site, hm_bytes_of_text("*."));
+    return hm_bytes_has_prefix(site, hm_bytes_of_text("*."));
 }
 
 /* Returns true if the CA for `zone` is responsible for the site. An empty zone matches public
@@ -487,7 +487,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     }
     hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* avoid stray copies of the key */
     hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));
-    order->is_by_dns = hm_bytes_begin(authority->key, hm_bytes_of_text(ON "*."));
+    order->is_by_dns = hm_bytes_has_prefix(authority->key, hm_bytes_of_text(ON "*."));
     order->was_cut = order->was_cut && order->is_by_dns;
     order->next_look = read_current(https, &current);
     (void)hm_orders_read_binding(https, authority->value, &binding);

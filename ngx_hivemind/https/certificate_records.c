@@ -61,7 +61,7 @@ const struct hm_module_record *hm_https_next(const struct hm_https *https, const
     do { /* skip upper-case keys: only an attacker writes them, and no command can address them */
         record = hm_module_record_at(records, &scope, (*place)++);
     } while (record && HM_FIND(record->key.data, record->key.size, letter, isupper(*letter)));
-    if (!record || !hm_bytes_begin(record->key, begin)) {
+    if (!record || !hm_bytes_has_prefix(record->key, begin)) {
         return NULL;
     }
     *name = (struct hm_bytes){record->key.data + begin.size, record->key.size - begin.size};
@@ -599,7 +599,8 @@ void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
 {
     static const struct hm_shared_secret_kind kind = {.role = HM_NGINX_ROLE,
                                                       .scope = SCOPE,
-                                                      .exposure = HM_EXPOSED HM_NGINX_ROLE,
+                                                      .exposure =
+                                                          HM_EXPOSED_SECRETS_PREFIX HM_NGINX_ROLE,
                                                       .number = HM_NGINX_REQUEST_SECRET,
                                                       .fingerprint = make_public_half,
                                                       .misses = misses_added};

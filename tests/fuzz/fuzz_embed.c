@@ -106,7 +106,7 @@ static void event(struct hivemind_server *server, struct hivemind_participant *l
     if (what == SUBMIT) {
         (void)!hivemind_submit(log, frame.data, frame.size, NULL, NULL);
     } else if (what == LOST) {
-        hivemind_lost(server, "10.0.0.2:1");
+        hivemind_report_disconnect(server, "10.0.0.2:1");
     } else if (what != TIME) {
         world->frame = hm_buf_view(&frame);
         world->there = true;

@@ -112,7 +112,7 @@ void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,
                   change->addr.family ? HM_ADDR_TEXT(&change->addr) : "-");
 }
 
-bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+bool hm_module_authorize_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     (void)question;
     return !ctx->doubts_roles;
@@ -184,7 +184,7 @@ bool hm_module_vhost_is_denied(const struct hm_module_ctx *ctx, struct hm_bytes 
                                struct hm_buf *why)
 {
     (void)ctx;
-    bool is_outside = hm_bytes_begin(vhost, hm_bytes_of_text("shop.outside"));
+    bool is_outside = hm_bytes_has_prefix(vhost, hm_bytes_of_text("shop.outside"));
     if (is_outside) {
         hm_buf_printf(why, "%.*s is outside", HM_TEXT(vhost));
     }

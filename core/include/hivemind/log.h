@@ -28,6 +28,7 @@
 #ifndef HIVEMIND_LOG_H
 #define HIVEMIND_LOG_H
 
+#include <hivemind/deprecated.h>
 #include <hivemind/status.h>
 
 #include <stdbool.h>
@@ -76,8 +77,8 @@ bool hivemind_id_equal(struct hivemind_id a, struct hivemind_id b);
  * authenticates them, so anyone who can inject frames into the transport can write to the log. */
 struct hivemind_transport {
     /* Connects to an address. Called before the first frame to it, and again after
-     * hivemind_lost. Return HM_OK if `send` may be called now (the transport may buffer frames).
-     * Otherwise `connect` is retried later. */
+     * hivemind_report_disconnect. Return HM_OK if `send` may be called now (the transport may
+     * buffer frames). Otherwise `connect` is retried later. */
     enum hm_status (*connect)(void *context, const char *address);
     /* Sends one frame of at most 17 MiB, which is valid only during the call. Return HM_OK if
      * the frame was accepted. Otherwise the frame is dropped, and the connection is treated as
@@ -154,7 +155,7 @@ enum hm_status hivemind_step(struct hivemind_server *server);
 /* Reports that a custom transport lost its connection to `address`. Frames sent there may be
  * lost, and the next frame triggers a reconnect. If the leader was at that address, participants
  * detect its loss immediately. */
-void hivemind_lost(struct hivemind_server *server, const char *address);
+void hivemind_report_disconnect(struct hivemind_server *server, const char *address);
 
 /* ---- state machines ---- */
 

@@ -243,7 +243,7 @@ static void handle_challenge(struct hm_dns *dns, const struct hm_role_request *r
             ? hm_dns_build_zone_of(dns->composer.build, &name, HM_DNS_TXT)
             : NULL;
     edit.role = requester && hm_module_member_has_role(requester, "dc") ? "dc" : HM_NGINX_ROLE;
-    if (!hm_module_may_command(dns->ctx, &edit)) {
+    if (!hm_module_authorize_command(dns->ctx, &edit)) {
         return;
     }
     if (!zone || (adds && !proof.size) || proof.size > UINT8_MAX) {

@@ -130,7 +130,7 @@ static const struct hm_module_record *block_at(const struct hm_records *records,
     const struct hm_module_record *at = hm_module_record_at(records, &scope, place);
     struct hm_bytes tail;
     bool is_ours = at && hm_dns_zone_tail(at->key, zone, &tail) &&
-                   hm_bytes_begin(tail, hm_bytes_of_text(generation));
+                   hm_bytes_has_prefix(tail, hm_bytes_of_text(generation));
     return is_ours ? at : NULL;
 }
 

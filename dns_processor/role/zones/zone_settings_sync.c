@@ -38,7 +38,8 @@ static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena
                                 struct hm_module_write *out)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
-    if (!hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED HM_DNS_ROLE))) {
+    if (!hm_dns_record_find(records, HM_SCOPE_PERMITS,
+                            hm_bytes_of_text(HM_EXPOSED_SECRETS_PREFIX HM_DNS_ROLE))) {
         return false;
     }
     if (hm_dns_zones_repair_allowed(&dns->zones, records, arena, out)) {

@@ -619,7 +619,7 @@ static void answer_request(struct hm_dns *dns, const struct hm_role_request *req
             &(struct hm_reply){.reason = hm_bytes_of_text(find_doubt(dns, zone, state))});
         return;
     }
-    if (!hm_module_may_command(dns->ctx, request)) {
+    if (!hm_module_authorize_command(dns->ctx, request)) {
         return;
     }
     dns->signing_keys->request_deadline = hm_dns_reply_until(dns, request, 0);

@@ -202,7 +202,7 @@ static bool is_block_of(const struct source *source, struct hm_bytes tail)
 {
     const struct hm_dns_blocks *blocks = &source->blocks;
     if (tail.size < HM_DNS_GENERATION_BYTES || tail.data[HM_DNS_GENERATION_BYTES - 1] != ' ' ||
-        !hm_bytes_begin(tail, hm_bytes_of_text(source->option.generation))) {
+        !hm_bytes_has_prefix(tail, hm_bytes_of_text(source->option.generation))) {
         return false;
     }
     struct hm_bytes first = {tail.data + HM_DNS_GENERATION_BYTES,
@@ -215,14 +215,15 @@ static bool is_block_of(const struct source *source, struct hm_bytes tail)
 static bool has_forged_blocks(const struct hm_records *records, const struct source *source)
 {
     if (!source->path || source->broken ||
-        !hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED HM_DNS_ROLE))) {
+        !hm_dns_record_find(records, HM_SCOPE_PERMITS,
+                            hm_bytes_of_text(HM_EXPOSED_SECRETS_PREFIX HM_DNS_ROLE))) {
         return false;
     }
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_FILES, source->zone);
     const struct hm_module_record *at;
     size_t count = 0;
     for (struct hm_bytes tail; (at = hm_dns_walk_next(&walk, &tail));) {
-        if (!hm_bytes_begin(tail, hm_bytes_of_text(source->option.generation))) {
+        if (!hm_bytes_has_prefix(tail, hm_bytes_of_text(source->option.generation))) {
             continue;
         }
         /* Records and blocks have the same order. */

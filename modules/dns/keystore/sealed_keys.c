@@ -103,8 +103,8 @@ static void hash_secret(const uint8_t secret[HM_SHARED_SECRET_BYTES],
  * an unknown kind that an attacker wrote. */
 static bool is_key(const struct hm_module_record *record)
 {
-    return hm_bytes_begin(record->key, hm_bytes_of_text(HM_DNS_KEY_KIND_TSIG " ")) ||
-           hm_bytes_begin(record->key, hm_bytes_of_text(HM_DNS_KEY_KIND_DNSSEC " "));
+    return hm_bytes_has_prefix(record->key, hm_bytes_of_text(HM_DNS_KEY_KIND_TSIG " ")) ||
+           hm_bytes_has_prefix(record->key, hm_bytes_of_text(HM_DNS_KEY_KIND_DNSSEC " "));
 }
 
 static bool misses_key(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx)
@@ -140,7 +140,8 @@ static void init_keys(struct hm_dns *dns)
 {
     static const struct hm_shared_secret_kind kind = {.role = HM_DNS_ROLE,
                                                       .scope = HM_DNS_SCOPE_KEYS,
-                                                      .exposure = HM_EXPOSED HM_DNS_ROLE,
+                                                      .exposure =
+                                                          HM_EXPOSED_SECRETS_PREFIX HM_DNS_ROLE,
                                                       .number = HM_DNS_REQUEST_SECRET,
                                                       .fingerprint = hash_secret,
                                                       .misses = misses_key};

@@ -240,7 +240,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         parameters.name.size >= HM_DNS_NAME_TEXT_BYTES) {
         hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed key request");
     } else if (parameters.action == HM_DNS_KEY_ADD || parameters.action == HM_DNS_KEY_REMOVE) {
-        if (hm_module_may_command(dns->ctx, request)) {
+        if (hm_module_authorize_command(dns->ctx, request)) {
             hm_dns_reply_when_able(dns, request,
                                    hm_dns_reply_until(dns, request, parameters.timeout_ms),
                                    write_change);

@@ -126,7 +126,7 @@ def test_what_is_installed_is_whole():
     with tempfile.TemporaryDirectory() as place:
         stage = Stage(place)
         header = "".join((stage.include / "hivemind" / file).read_text()
-                         for file in ("log.h", "names.h"))
+                         for file in ("log.h", "names.h", "deprecated.h"))
         assert '#include "' not in header
         plain = re.sub(r"(?<=hm_status)\n(?=hivemind_)", " ", header.replace("HM_MUST_USE ", ""))
         declared = set(re.findall(r"^(?:[\w ]+ \**|\w+ )(hivemind_\w+)\(", plain, re.M))

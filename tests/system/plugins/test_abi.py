@@ -84,6 +84,21 @@ def test_functions_stay():
         assert {"hm_module_request", "hm_cli_request", "hm_conf_text", "hm_buf_printf"} <= every, every
 
 
+def test_old_names_compile():
+    """Source code that uses the functions and macros of an older version compiles without warnings."""
+    for number in numbers():
+        headers = sorted((number / "hivemind").glob("*.h"))
+        text = re.sub(r"/\*.*?\*/", " ", "".join(header.read_text() for header in headers), flags=re.S)
+        macros = set(re.findall(r"^#define (HM_\w+)", text, re.M)) - set(re.findall(r"^#undef (\w+)", text, re.M))
+        functions = set(re.findall(r"^(?!typedef)\w[\w *]*[ *](hm_\w+)\(", text, re.M))
+        assert "HM_EXPOSED" in macros and "hm_bytes_begin" in functions
+        lines = [f"#include <hivemind/{header.name}>" for header in headers]
+        lines += [f"#ifndef {name}\n#error {name} is missing\n#endif" for name in macros]
+        lines += ["void use_functions(void) {", *(f"(void){name};" for name in functions), "}"]
+        subprocess.run(["cc", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", *NOW, "-fsyntax-only", "-x", "c", "-"],
+                       input="\n".join(lines), text=True, check=True)
+
+
 def test_an_old_module_runs():
     for number in numbers():
         with Cluster() as cluster:

@@ -377,10 +377,10 @@ TEST(test_distance)
     memset(long_word, 'a', sizeof long_word - 1);
     long_word[sizeof long_word - 1] = '\0';
     assert_true(hm_conf_distance(long_word, "a") == SIZE_MAX);
-    assert_null(hm_text_closer("ttl", NULL, "tcp"));
-    assert_null(hm_text_closer("http", NULL, "ttl"));
-    assert_string_equal(hm_text_closer("nam", "tam", "name"), "tam");
-    assert_string_equal(hm_text_closer("names", "games", "name"), "games");
+    assert_null(hm_text_best_match("ttl", NULL, "tcp"));
+    assert_null(hm_text_best_match("http", NULL, "ttl"));
+    assert_string_equal(hm_text_best_match("nam", "tam", "name"), "tam");
+    assert_string_equal(hm_text_best_match("names", "games", "name"), "games");
 }
 
 /* ---- printing ---- */

@@ -101,7 +101,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     hm_arena_fini(&arena);
 }
 
-bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+bool hm_module_authorize_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     bool may = !ctx->requester || strcmp(ctx->requester, question->role) == 0;
     if (!may) {
@@ -122,7 +122,8 @@ void ask_role(struct running *running, uint32_t number, struct hm_buf *body)
     while (type->name && type->number != number) {
         type++;
     }
-    if (type->access != HM_ACCESS_COMMAND || hm_module_may_command(&running->ctx, &question)) {
+    if (type->access != HM_ACCESS_COMMAND ||
+        hm_module_authorize_command(&running->ctx, &question)) {
         hm_module.role_request(&running->ctx, &question);
     }
     if (running->ctx.wake <= running->ctx.now) {
@@ -279,7 +280,7 @@ const struct hm_name *hm_module_next_host(const struct hm_module_ctx *ctx, size_
     return catalog.has_host && (*cursor)++ == 0 ? &catalog.host.name : NULL;
 }
 
-bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *addr)
+bool hm_module_is_reachable(const struct hm_module_ctx *ctx, const struct hm_addr *addr)
 {
     (void)ctx;
     (void)addr;

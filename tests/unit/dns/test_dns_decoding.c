@@ -233,5 +233,5 @@ TEST(test_printing_large_service_parameters)
         hm_dns_put16(hm_buf_extend(&rdata, 2), NO_DEFAULT_ALPN);
     }
     hm_dns_print_data(HM_DNS_SVCB, hm_buf_view(&rdata), &text);
-    assert_true(hm_bytes_begin(hm_buf_view(&text), BYTES("\\# 64007 ")));
+    assert_true(hm_bytes_has_prefix(hm_buf_view(&text), BYTES("\\# 64007 ")));
 }

@@ -648,8 +648,8 @@ TEST(test_what_is_committed_is_served)
     hm_dns_zone_operation_write(
         &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text("corp.internal")}, &body);
     ask_role(&running, HM_DNS_REQUEST_COMMIT, &body);
-    assert_true(
-        hm_bytes_begin(hm_buf_view(&running.ctx.answer), hm_bytes_of_text("status=0 index=5")));
+    assert_true(hm_bytes_has_prefix(hm_buf_view(&running.ctx.answer),
+                                    hm_bytes_of_text("status=0 index=5")));
     assert_int_equal(running.ctx.writes, 1);
     put_zone(&running, "old.internal", 5, NULL);
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "old.internal signing", hm_bytes_of_text("x"));

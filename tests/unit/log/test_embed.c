@@ -35,7 +35,7 @@ TEST(test_nothing_runs_before_the_start)
     assert_int_equal(hivemind_forget(log), HM_NOT_STARTED);
     assert_true(strlen(hivemind_error(host->server)) > 0);
     assert_int_equal(hivemind_timeout_ms(host->server), -1);
-    hivemind_lost(host->server, world_address(1));
+    hivemind_report_disconnect(host->server, world_address(1));
     assert_int_equal(hivemind_add_peers(log, &peer, 1), HM_OK);
     assert_int_equal(hivemind_start(host->server), HM_OK);
     assert_int_equal(hivemind_start(host->server), HM_EXISTS);

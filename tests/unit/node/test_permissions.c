@@ -553,7 +553,7 @@ static bool may_command;
 static void note_asker(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     requester = question->from;
-    may_command = hm_module_may_command(ctx, question);
+    may_command = hm_module_authorize_command(ctx, question);
 }
 
 static const char *const judge_roles[] = {"judge", NULL};

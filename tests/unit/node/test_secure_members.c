@@ -615,7 +615,7 @@ static size_t commands;
 
 static void run_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
-    if (hm_module_may_command(ctx, question)) {
+    if (hm_module_authorize_command(ctx, question)) {
         commands++;
         hm_module_reply(ctx, question->token, &(struct hm_reply){0});
     }

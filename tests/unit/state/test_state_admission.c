@@ -707,7 +707,7 @@ TEST(test_a_restored_node_rebinds_its_name)
 static bool is_exposed(struct world *world, const char *role)
 {
     HM_LOCAL(hm_buf, key);
-    hm_buf_printf(&key, HM_EXPOSED "%s", role);
+    hm_buf_printf(&key, HM_EXPOSED_SECRETS_PREFIX "%s", role);
     return hm_records_of(&view_of(world)->records, HM_SCOPE_PERMITS, hm_buf_view(&key)) != NULL;
 }
 

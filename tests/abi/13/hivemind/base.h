@@ -202,7 +202,7 @@ static inline uint32_t hm_max_u32(uint32_t a, uint32_t b)
 /* ---- bytes and text ---- */
 
 /* Returns true if `bytes` starts with `prefix`. */
-bool hm_bytes_begin(struct hm_bytes bytes, struct hm_bytes prefix);
+bool hm_bytes_has_prefix(struct hm_bytes bytes, struct hm_bytes prefix);
 /* Compares lexicographically, like memcmp. A prefix sorts before the longer string. */
 int hm_bytes_compare(struct hm_bytes a, struct hm_bytes b);
 /* Sorts by hm_bytes_compare. */
@@ -269,7 +269,7 @@ void hm_utf8_put_json(struct hm_buf *out, const void *text, size_t size);
 /* Finds the word that a misspelled `word` probably means, for "did you mean". Returns `candidate`
  * if it is close enough to `word`, and closer than `best`, which may be NULL; else `best`. Call it
  * for all candidates in turn. */
-const char *hm_text_closer(const char *word, const char *best, const char *candidate);
+const char *hm_text_best_match(const char *word, const char *best, const char *candidate);
 
 /* Returns SipHash-2-4 (Aumasson, Bernstein 2012) with a key derived from `seed`. The value is the
  * same on all machines and in all releases. Not for security purposes. */

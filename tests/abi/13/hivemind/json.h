@@ -24,7 +24,7 @@ json_t *hm_json_base64(struct hm_bytes bytes);
  * jansson's dump flags. */
 void hm_json_append(const json_t *json, size_t flags, struct hm_buf *out);
 /* Like hm_json_append, but escapes control and bidirectional characters for a terminal. */
-void hm_json_append_shown(const json_t *json, size_t flags, struct hm_buf *out);
+void hm_json_append_escaped(const json_t *json, size_t flags, struct hm_buf *out);
 
 /* Sends request `number` to the role, and prints the reply as a table of the values at `keys`.
  * `keys` and `headings` are NULL-terminated. A number's unit is the suffix of its key, as in

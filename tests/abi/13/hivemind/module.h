@@ -114,7 +114,7 @@ enum hm_request_senders {
 /* The privilege that a request type requires of a sender in this cluster. */
 enum hm_request_access {
     HM_ACCESS_ANY = 1, /* no access check; the handler may apply its own rules */
-    HM_ACCESS_COMMAND, /* the node calls hm_module_may_command before the handler */
+    HM_ACCESS_COMMAND, /* the node calls hm_module_authorize_command before the handler */
 };
 
 /* One row of a module's request table. All columns are mandatory: a node refuses to start with an
@@ -378,7 +378,7 @@ void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_n
                               void *context);
 /* Returns true if `addr`, which a host has announced, is usable from this node to reach that
  * host. */
-bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *addr);
+bool hm_module_is_reachable(const struct hm_module_ctx *ctx, const struct hm_addr *addr);
 
 /* ---- records: small committed key-value data ----
  *
@@ -399,18 +399,18 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
  *   failure, they also remain in scope vhosts.
  * - tokens: join tokens and the nodes that used them.
  * - host_places: the name and address of each host (message host_address, same key as in hosts).
- * - permits: the authorization records. The record HM_EXPOSED "ROLE" is rewritten whenever a
- *   machine that could read the role's secrets is revoked. */
-#define HM_SCOPE_HOSTS          "hosts"
-#define HM_SCOPE_VHOSTS         "vhosts"
-#define HM_SCOPE_CONSUMERS      "consumers"
-#define HM_SCOPE_LITES          "lites"
-#define HM_SCOPE_BRAKED         "braked"
-#define HM_SCOPE_RESERVED       "vhosts_reserved"
-#define HM_SCOPE_TOKENS         "tokens"
-#define HM_SCOPE_HOST_ADDRESSES "host_places"
-#define HM_SCOPE_PERMITS        "permits"
-#define HM_EXPOSED              "exposed/"
+ * - permits: the authorization records. The record HM_EXPOSED_SECRETS_PREFIX "ROLE" is rewritten
+ * whenever a machine that could read the role's secrets is revoked. */
+#define HM_SCOPE_HOSTS            "hosts"
+#define HM_SCOPE_VHOSTS           "vhosts"
+#define HM_SCOPE_CONSUMERS        "consumers"
+#define HM_SCOPE_LITES            "lites"
+#define HM_SCOPE_BRAKED           "braked"
+#define HM_SCOPE_RESERVED         "vhosts_reserved"
+#define HM_SCOPE_TOKENS           "tokens"
+#define HM_SCOPE_HOST_ADDRESSES   "host_places"
+#define HM_SCOPE_PERMITS          "permits"
+#define HM_EXPOSED_SECRETS_PREFIX "exposed/"
 
 /* Scopes of roles that the core also reads, because the log decides the claims to virtual hosts:
  * - dns.zones: the keys are the zone names.
@@ -419,11 +419,11 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
  *   matches no suffix is rejected.
  * - nginx.vhosts_closed: the stored IP allowlists of virtual hosts. The core maintains them; the
  *   role can only add a missing record. */
-#define HM_ROLE_OF_ZONES      "dns" /* its nodes may also run commands: see hm_module_may_command */
-#define HM_SCOPE_ZONES        "dns.zones"
-#define HM_SCOPE_ZONE_SERVERS "dns.zones_named"
-#define HM_SCOPE_VHOSTS_ALLOW "dns.vhosts_allow"
-#define HM_SCOPE_CLOSED       "nginx.vhosts_closed"
+#define HM_ROLE_DNS               "dns" /* its nodes may also run commands: see hm_module_authorize_command */
+#define HM_SCOPE_ZONES            "dns.zones"
+#define HM_SCOPE_ZONE_SERVERS     "dns.zones_named"
+#define HM_SCOPE_VHOSTS_ALLOW     "dns.vhosts_allow"
+#define HM_SCOPE_VHOST_ALLOWLISTS "nginx.vhosts_closed"
 
 /* The scope ROLE.secrets is for records that only the role's nodes can decrypt, and one record that
  * identifies their key. While it has more than one record, the role's last member cannot leave. */
@@ -554,8 +554,8 @@ HM_MUST_USE enum hm_status hm_module_request_machine(struct hm_module_ctx *ctx, 
  * Returns true for a CLI command on this node, and for a requester with the control role, the
  * dns role, the target role, or a role in `auth: {commands: ..}`. Otherwise replies with an
  * error that lists the authorized nodes, and returns false. */
-HM_MUST_USE bool hm_module_may_command(struct hm_module_ctx *ctx,
-                                       const struct hm_role_request *request);
+HM_MUST_USE bool hm_module_authorize_command(struct hm_module_ctx *ctx,
+                                             const struct hm_role_request *request);
 /* Replies to the role request or core request identified by `token`. Does nothing if the
  * requester has disconnected or already has a reply. */
 void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_reply *reply);
