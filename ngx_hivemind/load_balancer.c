@@ -203,7 +203,7 @@ static bool choose_in_turn(struct choice *choice, enum hm_table_state state)
 }
 
 /* For a retry: the endpoint of the service that answered last, if it passes. */
-static bool choose_answered(struct choice *choice)
+static bool choose_last_responder(struct choice *choice)
 {
     const struct hm_addr *addr = &choice->known->answered;
     struct hm_table_endpoint endpoint;
@@ -256,10 +256,41 @@ static inline bool choose_by_cookies(struct choice *choice, bool last_resort)
     return false;
 }
 
+static bool choose_sticky(struct choice *choice)
+{
+    return choose_by_cookies(choice, false);
+}
+
+static bool choose_unhealthy_sticky(struct choice *choice)
+{
+    return choose_by_cookies(choice, true);
+}
+
+static bool choose_best_passing(struct choice *choice)
+{
+    return choice->target->router.counts ? choose_by_score(choice, HM_TABLE_PASSING)
+                                         : choose_by_draws(choice);
+}
+
+static bool choose_any_passing(struct choice *choice)
+{
+    return choose_in_turn(choice, HM_TABLE_PASSING);
+}
+
+static bool choose_best_suspect(struct choice *choice)
+{
+    return choice->target->router.counts && choose_by_score(choice, HM_TABLE_SUSPECT);
+}
+
+static bool choose_any_suspect(struct choice *choice)
+{
+    return choose_in_turn(choice, HM_TABLE_SUSPECT);
+}
+
 /* Probes a passing endpoint whose last failure occurred after connecting. That failure may have
  * been specific to one request, whereas a suspect endpoint might return errors to all clients
  * for the whole `fail_timeout`. */
-static bool choose_before_suspects(struct choice *choice)
+static bool choose_broken_passing(struct choice *choice)
 {
     choice->worst = BROKE;
     bool found =
@@ -285,6 +316,43 @@ static bool has_others(const struct choice *choice)
     return choose_in_turn(&next, HM_TABLE_PASSING) || choose_in_turn(&next, HM_TABLE_SUSPECT);
 }
 
+/* Chooses an endpoint that is marked down, so that the request tests whether the endpoint is back.
+ * Endpoints that refuse connections come first, because a silent endpoint costs a timeout. */
+static bool choose_probe(struct choice *choice)
+{
+    const struct hm_balance_service *known = choice->known;
+    bool waits_for_other_probe =
+        !choice->tries->tests &&
+        hm_known_elapsed(known->tested_at, choice->now) < HM_BALANCE_TEST_MS &&
+        hm_known_elapsed(known->lost_at, choice->now) < choice->target->wait_ms;
+    if (waits_for_other_probe) {
+        return false;
+    }
+    bool may_time_out = !choice->tries->waited &&
+                        hm_known_elapsed(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS;
+    for (choice->worst = REFUSES; choice->worst <= (may_time_out ? SILENT : REFUSES);
+         choice->worst++) {
+        if (choose_any_passing(choice) || choose_any_suspect(choice)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The balancing policy, in order of preference. A step either sets `choice->endpoint` and returns
+ * true, or returns false and leaves `choice->worst` at ALIVE. */
+static bool (*const policy_steps[])(struct choice *choice) = {
+    choose_sticky,           /* the endpoint of the client's session */
+    choose_last_responder,   /* for a retry: the endpoint that responded last */
+    choose_best_passing,     /* the usual case */
+    choose_any_passing,      /* a passing endpoint that the random picks missed */
+    choose_broken_passing,   /* a passing endpoint that failed after connecting */
+    choose_unhealthy_sticky, /* the session's endpoint, although its check does not pass */
+    choose_best_suspect,     /* only with a router */
+    choose_any_suspect,
+};
+
+/* Runs the steps until one finds an endpoint. If all endpoints are down, the request may probe. */
 static bool choose_endpoint(struct choice *choice)
 {
     if (choice->tries->count == HM_BALANCE_TRIES) {
@@ -292,30 +360,14 @@ static bool choose_endpoint(struct choice *choice)
     }
     choice->worst = ALIVE;
     choice->others = false;
-    bool is_routed = choice->target->router.counts;
-    if (choose_by_cookies(choice, false) || choose_answered(choice) ||
-        (is_routed ? choose_by_score(choice, HM_TABLE_PASSING) : choose_by_draws(choice)) ||
-        choose_in_turn(choice, HM_TABLE_PASSING) || choose_before_suspects(choice) ||
-        choose_by_cookies(choice, true) ||
-        (is_routed && choose_by_score(choice, HM_TABLE_SUSPECT)) ||
-        choose_in_turn(choice, HM_TABLE_SUSPECT)) {
-        choice->others = has_others(choice);
-        return true;
-    }
-    struct hm_balance_service *known = choice->known;
-    if (!choice->tries->tests &&
-        hm_known_elapsed(known->tested_at, choice->now) < HM_BALANCE_TEST_MS &&
-        hm_known_elapsed(known->lost_at, choice->now) < choice->target->wait_ms) {
-        return false;
-    }
-    bool patient = !choice->tries->waited &&
-                   hm_known_elapsed(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS;
-    for (choice->worst = REFUSES; choice->worst <= (patient ? SILENT : REFUSES); choice->worst++) {
-        if (choose_in_turn(choice, HM_TABLE_PASSING) || choose_in_turn(choice, HM_TABLE_SUSPECT)) {
+#pragma GCC unroll 16 /* makes the calls direct */
+    for (size_t i = 0; i < HM_COUNT(policy_steps); i++) {
+        if (policy_steps[i](choice)) {
+            choice->others = has_others(choice);
             return true;
         }
     }
-    return false;
+    return choose_probe(choice);
 }
 
 enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route_kind kind,
