@@ -8,8 +8,8 @@
 #include "core/base/ids.h"
 #include "core/node/node.h"
 #include "core/wire/seal.h"
-#include "ngx_hivemind/endpoint_counts.h"
-#include "ngx_hivemind/table_file_format.h"
+#include "ngx_hivemind/routing/endpoint_counts.h"
+#include "ngx_hivemind/routing/table_file_format.h"
 
 /* The user of the node's process, if nginx is started by root. */
 struct ngx_hivemind_user {

@@ -1,7 +1,7 @@
 #include "ngx_hivemind/ngx_hivemind_local_items.h"
 
 #include "core/base/utf8.h"
-#include "ngx_hivemind/local_config.h"
+#include "modules/lib/nginx_protocol/local_config.h"
 #include "ngx_hivemind/ngx_hivemind_config_tree.h"
 
 #include <inttypes.h>

@@ -5,10 +5,10 @@
 #include "core/io/disk.h"
 #include "core/io/loop_handles.h"
 #include "core/io/process.h"
-#include "ngx_hivemind/feeder.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_hivemind_watchdog.h"
-#include "ngx_hivemind/table_file_format.h"
+#include "ngx_hivemind/node/feeder.h"
+#include "ngx_hivemind/routing/table_file_format.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -3,9 +3,9 @@
  * this code, and therefore a separate list of in-flight requests. */
 #pragma once
 
-#include "ngx_hivemind/load_balancer.h"
 #include "ngx_hivemind/ngx_hivemind.h"
-#include "ngx_hivemind/site_rules.h"
+#include "ngx_hivemind/routing/load_balancer.h"
+#include "ngx_hivemind/routing/site_rules.h"
 
 #include <ngx_event_connect.h>
 

@@ -2,7 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "ngx_hivemind/forwarded_headers.h"
+#include "ngx_hivemind/routing/forwarded_headers.h"
 
 bool ngx_http_hivemind_is_https(ngx_http_request_t *r)
 {

@@ -1,11 +1,11 @@
 /* Applies the rules of sites (site_rules.h) to requests. */
 #include "core/base/words.h"
 #include "core/io/interface_addresses.h"
-#include "ngx_hivemind/forwarded_headers.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
+#include "ngx_hivemind/routing/forwarded_headers.h"
 
 /* This worker's cached lookups: for the request's site, for its server, for its service, and for
  * any other name. */

@@ -1,7 +1,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
-#include "ngx_hivemind/https/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/ngx_http_hivemind_certificates.h"
 
 /* The server with this name, in lower case, at the port of the connection; NULL: none. */
 static ngx_http_core_srv_conf_t *find_server(const ngx_http_connection_t *hc, ngx_str_t name)

@@ -1,7 +1,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_status.h"
 
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
-#include "ngx_hivemind/table_json.h"
+#include "ngx_hivemind/routing/table_json.h"
 
 ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
                                         bool (*add_scores)(ngx_http_request_t *r,

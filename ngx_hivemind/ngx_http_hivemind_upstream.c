@@ -9,7 +9,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/ngx_http_hivemind_status.h"
 #include "ngx_hivemind/ngx_http_hivemind_sticky.h"
-#include "ngx_hivemind/table_json.h"
+#include "ngx_hivemind/routing/table_json.h"
 
 #include <ngx_http.h>
 

@@ -1,11 +1,11 @@
 /* The variables that nginx's configuration can use. */
 #include "core/base/renamed_names.h"
 #include "ngx_hivemind/https/certificate.h"
-#include "ngx_hivemind/https/ngx_http_hivemind_certificates.h"
-#include "ngx_hivemind/load_balancer.h"
 #include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/ngx_http_hivemind_certificates.h"
 #include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
+#include "ngx_hivemind/routing/load_balancer.h"
 
 #include <hivemind/system.h>
 

@@ -19,13 +19,13 @@ ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
 IO = ["core/io/library_loader.h", "core/io/disk.h", "core/io/interface_addresses.h", "core/io/address_cache.h"]
-DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/common"] + IO
+DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/lib/common"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
 DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 # What the commands that administer a machine may include: the private headers of the program.
-ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/common",
-                "modules/problems"]
+ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/lib/common",
+                "modules/lib/problems"]
 RESTORE = ["modules/control/backup_reader.h", "modules/control/control_restore.h"]
 FLOORS = {
     "core/base": [],
@@ -54,24 +54,24 @@ FLOORS = {
     "core/cli": CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine"],
     "core/lite": ["core/base", "core/wire", "core/io"],
     "modules": [ABI, "core/base", "core/roles", "core/wire", "core/name_registry", "core/conf", IO[0],
-                "dns_processor/wire/messages.h"],
+                "modules/lib/dns_protocol/messages.h"],
     "dns_processor": DNS_BELOW,
     "modules/store": [ABI],
     "modules/names": [ABI, "core/name_registry", "core/show", "core/cli", "modules/modules.h"],
     "modules/http": [ABI, "core/base", "core/wire", "core/conf", "core/show",
-                     "core/cli/module_loader.h", "modules/problems", "dns_processor/wire/messages.h",
+                     "core/cli/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
                      "modules/host/container_check.h"] + IO,
-    "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles", "modules/common"],
-    **{floor: ADMIN + RESTORE + ["modules/setup", "ngx_hivemind/local_config.h"] for floor in ("modules/setup", "modules/doctor")},
-    **{floor + "/admin": ADMIN + RESTORE + ["modules/setup", "modules/doctor", "ngx_hivemind/https/requests.h",
-                                  "ngx_hivemind/local_config.h"]
+    "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles", "modules/lib/common"],
+    **{floor: ADMIN + RESTORE + ["modules/setup", "modules/lib/nginx_protocol/local_config.h"] for floor in ("modules/setup", "modules/doctor")},
+    **{floor + "/admin": ADMIN + RESTORE + ["modules/setup", "modules/doctor", "modules/lib/nginx_protocol/requests.h",
+                                  "modules/lib/nginx_protocol/local_config.h"]
        for floor in ("dns_processor", "ngx_hivemind")},
-    "ngx_hivemind/https/commands.c": ADMIN + ["ngx_hivemind/https/requests.h"],
-    "modules/common": [ABI, "core/base", "core/wire", "core/io"],
+    "modules/nginx/commands.c": ADMIN + ["modules/lib/nginx_protocol/requests.h"],
+    "modules/lib/common": [ABI, "core/base", "core/wire", "core/io"],
     "modules/control": ADMIN + ["modules/modules.h"],
-    "modules/problems": ADMIN,
+    "modules/lib/problems": ADMIN,
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
-    "modules/nginx": [ABI, "core/base", "ngx_hivemind/local_config.h"],
+    "modules/nginx": [ABI, "core/base", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h",
                      "core/io/netlink.h", "core/io/port_lookup.h", "core/io/socket_diag.h"],

@@ -76,7 +76,7 @@ static void note_roles(const struct hm_authorization *authorization, struct repo
 }
 
 /* Writes the record exposed/ROLE, which makes the role's nodes rotate their shared secret
- * (modules/common/shared_secret.h). */
+ * (modules/lib/common/shared_secret.h). */
 static void expose_role(struct hm_state *state, const struct hm_name *role,
                         const struct hm_name *machine, struct hm_outcome *out)
 {

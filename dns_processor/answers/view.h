@@ -6,7 +6,7 @@
 #include "dns_processor/answers/answer_map.h"
 #include "dns_processor/answers/tag_filter.h"
 #include "dns_processor/records/static_records.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 /* One address of one instance of a service. */
 struct hm_dns_instance {

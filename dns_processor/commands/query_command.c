@@ -1,7 +1,7 @@
 /* `hivemind dns query`: shows and explains a DNS node's answer for a name. */
 #include "dns_processor/commands/commands.h"
 
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/json.h>
 

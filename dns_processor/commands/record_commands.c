@@ -7,8 +7,8 @@
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/records/static_records.h"
 #include "dns_processor/settings/zone_options.h"
-#include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/record_types.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/codec.h>
 #include <hivemind/json.h>

@@ -3,7 +3,7 @@
 #include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/plugins.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include "core/base/memory.h"
 #include "dns_processor/role/transfer_states.h"

@@ -10,8 +10,8 @@
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/query_handler.h"
-#include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/record_types.h"
+#include "modules/lib/dns_protocol/messages.h"
 #include <hivemind/dns_requests.h>
 #include <hivemind/http.h>
 

@@ -7,7 +7,7 @@
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/server/filter_chain.h"
 #include "dns_processor/settings/zone_options.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/sites.h>

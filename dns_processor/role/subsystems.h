@@ -11,7 +11,7 @@
 #include "dns_processor/role/zones/configured_zones.h"
 #include "dns_processor/server/server.h"
 #include "dns_processor/settings/server_settings.h"
-#include "modules/common/clock_check.h"
+#include "modules/lib/common/clock_check.h"
 #include <hivemind/module.h>
 #include <stddef.h>
 

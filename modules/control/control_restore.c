@@ -10,9 +10,9 @@
 #include "core/node/control/restore.h"
 #include "core/node/runtime/data_directory.h"
 #include "core/state/authorization.h"
-#include "modules/common/connection_probe.h"
 #include "modules/control/backup_reader.h"
 #include "modules/control/commands.h"
+#include "modules/lib/common/connection_probe.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -7,7 +7,7 @@
 #include "core/cli/node_paths.h"
 #include "core/cli/settings_reader.h"
 #include "core/machine/port_owner.h"
-#include "modules/common/connection_probe.h"
+#include "modules/lib/common/connection_probe.h"
 
 #include <limits.h>
 
@@ -171,7 +171,7 @@ bool hm_doctor_report_port_owner(struct hm_doctor *doctor, const struct hm_addr 
 /* Adds a command to the fix that stops the owner of a port: its unit, or the process. */
 void hm_doctor_fix_port_owner(struct hm_doctor *doctor, const struct hm_port_owner *owner);
 
-/* ---- the checks: in this folder, in dns_processor/admin and in ngx_hivemind/admin ---- */
+/* ---- the checks: in this folder, in modules/dns_admin and in ngx_hivemind/admin ---- */
 
 /* Notes if the key file in this data directory differs from the key that `node` is running with. */
 void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,

@@ -5,7 +5,7 @@
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
 #include "core/wire/role_request.h"
-#include "modules/problems/problem_query.h"
+#include "modules/lib/problems/problem_query.h"
 #include "modules/setup/setup.h"
 
 #include <hivemind/dns_requests.h>

@@ -32,7 +32,7 @@ module = {
     'settings.c',
     'status_page.c',
     'zones.c',
-  ) + files('../../dns_processor/wire/messages.c') + [page_bytes],
+  ) + files('../../modules/lib/dns_protocol/messages.c') + [page_bytes],
   'dependencies': [cluster_problems, microhttpd, jansson, sodium, threads],
   'exports': ['commands', 'control_hooks'],
   'static_link_args': ['-lmicrohttpd'],

@@ -2,7 +2,7 @@
 #include "modules/http/route_table.h"
 
 #include "modules/http/api.h"
-#include "modules/problems/cluster_problems.h"
+#include "modules/lib/problems/cluster_problems.h"
 
 #include <hivemind/system.h>
 

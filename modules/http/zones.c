@@ -1,7 +1,7 @@
 /* GET /zones: the committed zones, as in `hivemind dns zones`. */
 #include "modules/http/route_table.h"
 
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/json.h>
 

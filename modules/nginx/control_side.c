@@ -1,7 +1,8 @@
 /* The control side of the nginx role. The records are described in
- * ngx_hivemind/https/certificate_records.h, ngx_hivemind/local_config.h and hivemind/sites.h. */
+ * ngx_hivemind/https/certificate_records.h, modules/lib/nginx_protocol/local_config.h and
+ * hivemind/sites.h. */
 #include "core/base/words.h"
-#include "ngx_hivemind/local_config.h"
+#include "modules/lib/nginx_protocol/local_config.h"
 #include <hivemind/records.h>
 
 #include <hivemind/control.h>

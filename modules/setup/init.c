@@ -5,7 +5,7 @@
 #include "core/io/key_file.h"
 #include "modules/control/backup_reader.h"
 #include "modules/control/control_restore.h"
-#include "modules/problems/problem_query.h"
+#include "modules/lib/problems/problem_query.h"
 #include "modules/setup/commands.h"
 #include "modules/setup/plan.h"
 #include "modules/setup/script_runner.h"

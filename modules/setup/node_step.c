@@ -2,7 +2,7 @@
 #include "core/cli/cli.h"
 #include "core/io/daemon.h"
 #include "core/machine/systemd.h"
-#include "modules/setup/machine/process_age.h"
+#include "modules/lib/machine/process_age.h"
 #include "modules/setup/service_readiness.h"
 #include "modules/setup/steps.h"
 

@@ -5,10 +5,10 @@
 #include "core/cli/node_paths.h"
 #include "core/cli/settings_reader.h"
 #include "core/machine/port_owner.h"
-#include "modules/setup/machine/known_resolvers.h"
-#include "modules/setup/machine/nginx_install.h"
+#include "modules/lib/machine/known_resolvers.h"
+#include "modules/lib/machine/nginx_install.h"
+#include "modules/lib/nginx_protocol/local_config.h"
 #include "modules/setup/setup.h"
-#include "ngx_hivemind/local_config.h"
 
 /* The addresses of members, for a bootstrap node that has lost its data. This is a separate
  * file, because the operator may have edited hivemind.yaml by then. */

@@ -6,7 +6,7 @@
 #include "core/machine/http_probe.h"
 #include "core/machine/program.h"
 #include "core/wire/node_key.h"
-#include "modules/setup/machine/dns_probe.h"
+#include "modules/lib/machine/dns_probe.h"
 
 #include <hivemind/system.h>
 

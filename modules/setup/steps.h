@@ -40,7 +40,7 @@ int hm_setup_step_node(struct hm_setup_steps *steps);
 /* Configures and starts nginx (ngx_hivemind/admin/). */
 int hm_setup_step_nginx(struct hm_setup_steps *steps);
 /* Forwards the zones from this machine's resolvers to the node or, without role dns, to the
- * cluster's DNS servers (dns_processor/admin/). */
+ * cluster's DNS servers (modules/dns_admin/). */
 int hm_setup_step_resolver(struct hm_setup_steps *steps);
 /* Runs the setup steps of the modules whose roles the node has. */
 int hm_setup_step_modules(struct hm_setup_steps *steps);

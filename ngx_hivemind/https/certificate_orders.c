@@ -6,7 +6,7 @@
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/io/text_file.h"
-#include "ngx_hivemind/https/requests.h"
+#include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/dns_requests.h>
 #include <hivemind/records.h>

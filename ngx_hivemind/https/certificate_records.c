@@ -1,9 +1,9 @@
 #include "ngx_hivemind/https/certificate_records.h"
 
 #include "core/base/words.h"
+#include "modules/lib/nginx_protocol/requests.h"
 #include "ngx_hivemind/https/certificate_orders.h"
-#include "ngx_hivemind/https/requests.h"
-#include "ngx_hivemind/load_balancer.h"
+#include "ngx_hivemind/routing/load_balancer.h"
 
 #include <hivemind/records.h>
 #include <hivemind/sites.h>

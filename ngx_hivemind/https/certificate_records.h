@@ -2,14 +2,14 @@
  * that nginx workers read.
  *
  * The record "site NAME" in scope `nginx.https` holds the PEM text and private key, encrypted for a
- * key pair whose secret key only nginx nodes have (modules/common/shared_secret.h). The record
+ * key pair whose secret key only nginx nodes have (modules/lib/common/shared_secret.h). The record
  * "secret" holds the public key. See certificate_orders.h for the other records. */
 #pragma once
 
-#include "modules/common/clock_check.h"
-#include "modules/common/shared_secret.h"
+#include "modules/lib/common/clock_check.h"
+#include "modules/lib/common/shared_secret.h"
 #include "ngx_hivemind/https/certificate.h"
-#include "ngx_hivemind/table_writer.h"
+#include "ngx_hivemind/routing/table_writer.h"
 
 #include <hivemind/base.h>
 #include <hivemind/federation.h>

@@ -12,10 +12,10 @@
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"
-#include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
 #include "modules/dns/keystore/sealed_keys.h"
 #include "modules/dns/update/update_batch.h"
+#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 
 #include <hivemind/codec.h>

@@ -4,9 +4,9 @@
 #include "core/machine/http_probe.h"
 #include "core/machine/port_owner.h"
 #include "core/machine/systemd.h"
-#include "modules/setup/machine/dns_probe.h"
-#include "modules/setup/machine/known_resolvers.h"
-#include "modules/setup/machine/nginx_install.h"
+#include "modules/lib/machine/dns_probe.h"
+#include "modules/lib/machine/known_resolvers.h"
+#include "modules/lib/machine/nginx_install.h"
 
 #include <stdlib.h>
 #include <string.h>

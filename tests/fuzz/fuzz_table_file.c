@@ -4,7 +4,7 @@
  * If the lowest bit of the first byte is set, the checksums are corrected first. */
 #include "core/base/assert.h"
 #include "core/base/hash.h"
-#include "ngx_hivemind/table_file_format.h"
+#include "ngx_hivemind/routing/table_file_format.h"
 
 #include <fcntl.h>
 #include <stdio.h>

@@ -3,8 +3,8 @@
  * role nginx. */
 #include "core/base/words.h"
 #include "core/wire/message.h"
-#include "dns_processor/wire/messages.h"
-#include "ngx_hivemind/https/requests.h"
+#include "modules/lib/dns_protocol/messages.h"
+#include "modules/lib/nginx_protocol/requests.h"
 
 #include <hivemind/module.h>
 

@@ -4,7 +4,7 @@
 #include "core/base/words.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 static bool is_committed(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {

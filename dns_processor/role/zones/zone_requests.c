@@ -4,7 +4,7 @@
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/dns_requests.h>
 

@@ -2,7 +2,7 @@
  * rollover_stages.h, which are committed. */
 #include "core/base/memory.h"
 #include "core/base/words.h"
-#include "modules/common/clock_check.h"
+#include "modules/lib/common/clock_check.h"
 
 #include "dns_processor/adapter/catalog_sync.h"
 #include "dns_processor/dnssec/p256.h"

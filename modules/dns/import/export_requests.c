@@ -2,8 +2,8 @@
 #include "core/base/memory.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
-#include "dns_processor/wire/messages.h"
 #include "modules/dns/secondary/secondary_zones.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/codec.h>
 

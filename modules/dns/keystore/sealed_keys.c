@@ -3,8 +3,8 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "dns_processor/role/subsystems.h"
-#include "dns_processor/wire/messages.h"
-#include "modules/common/shared_secret.h"
+#include "modules/lib/common/shared_secret.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <sodium.h>
 

@@ -16,11 +16,11 @@
 #include "dns_processor/role/peers.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/settings/zone_options.h"
-#include "dns_processor/wire/messages.h"
 #include "modules/dns/keystore/sealed_keys.h"
 #include "modules/dns/secondary/received_zone.h"
 #include "modules/dns/secondary/secondary_zone_files.h"
 #include "modules/dns/secondary/zone_refresh.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <hivemind/codec.h>
 #include <hivemind/system.h>

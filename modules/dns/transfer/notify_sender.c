@@ -11,10 +11,10 @@
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/server/socket.h"
-#include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
 #include "modules/dns/keystore/sealed_keys.h"
 #include "modules/dns/transfer/outgoing_transfers.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <string.h>
 #include <sys/random.h>

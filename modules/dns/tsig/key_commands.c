@@ -3,8 +3,8 @@
 #include "modules/dns/tsig/key_commands.h"
 #include "core/base/memory.h"
 #include "dns_processor/commands/commands.h"
-#include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
+#include "modules/lib/dns_protocol/messages.h"
 
 #include <errno.h>
 #include <sodium.h>

@@ -11,7 +11,7 @@
  * The UDP socket echoes datagrams. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "ngx_hivemind/feeder.h"
+#include "ngx_hivemind/node/feeder.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -5,10 +5,10 @@
 #include "core/machine/port_owner.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
-#include "modules/setup/machine/dns_probe.h"
-#include "modules/setup/machine/known_resolvers.h"
-#include "modules/setup/machine/nginx_install.h"
-#include "modules/setup/machine/process_age.h"
+#include "modules/lib/machine/dns_probe.h"
+#include "modules/lib/machine/known_resolvers.h"
+#include "modules/lib/machine/nginx_install.h"
+#include "modules/lib/machine/process_age.h"
 #include "tests/unit/test.h"
 
 #include <netinet/in.h>

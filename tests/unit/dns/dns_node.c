@@ -7,7 +7,7 @@
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/server/socket.h"
 #include "dns_processor/settings/zone_settings.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/test.h"
 

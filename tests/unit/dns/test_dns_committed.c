@@ -8,7 +8,7 @@
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/role/zone_images/zone_history.h"
 #include "dns_processor/settings/zone_options.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/dns/vip_records.h"
 #include "tests/unit/test.h"

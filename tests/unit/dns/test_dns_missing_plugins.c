@@ -3,7 +3,7 @@
 #include "dns_processor/plugins.h"
 #include "dns_processor/role/subsystems.h"
 #include "dns_processor/settings/zone_options.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 #include "tests/conf_parse.h"
 #include "tests/unit/dns/dns_test_zone.h"
 

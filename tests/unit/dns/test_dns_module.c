@@ -6,8 +6,8 @@
 #include "dns_processor/role/zones/zone_servers.h"
 #include "dns_processor/settings/server_settings.h"
 #include "dns_processor/settings/zone_options.h"
-#include "dns_processor/wire/messages.h"
-#include "modules/common/clock_check.h"
+#include "modules/lib/common/clock_check.h"
+#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
 

@@ -2,7 +2,7 @@
 #include "core/base/random.h"
 #include "dns_processor/role/machine_addresses.h"
 #include "dns_processor/role/zones/zone_servers.h"
-#include "dns_processor/wire/messages.h"
+#include "modules/lib/dns_protocol/messages.h"
 #include "tests/unit/dns/dns_node.h"
 #include "tests/unit/test.h"
 

@@ -1,6 +1,6 @@
 /* Tests load balancing in nginx workers, including how the balancer reacts to failures. */
 #include "core/base/hash.h"
-#include "ngx_hivemind/load_balancer.h"
+#include "ngx_hivemind/routing/load_balancer.h"
 #include "tests/unit/nginx/ngx_table.h"
 
 #include <math.h>

@@ -1,6 +1,6 @@
 /* Tests per-endpoint request counters with few, many and removed endpoints. */
 #include "core/base/memory.h"
-#include "ngx_hivemind/endpoint_counts.h"
+#include "ngx_hivemind/routing/endpoint_counts.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>

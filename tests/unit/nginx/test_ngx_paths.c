@@ -1,6 +1,6 @@
 /* Tests which allowlists apply to the spellings of a path. */
 #include "core/base/random.h"
-#include "ngx_hivemind/site_rules.h"
+#include "ngx_hivemind/routing/site_rules.h"
 #include "tests/unit/nginx/ngx_table.h"
 
 #include <stdlib.h>

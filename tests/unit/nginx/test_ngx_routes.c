@@ -1,7 +1,7 @@
 /* Tests how nginx's routing table is built from the catalog: endpoints and their states. */
 #include "core/base/memory.h"
-#include "ngx_hivemind/route_builder.h"
-#include "ngx_hivemind/site_rules.h"
+#include "ngx_hivemind/routing/route_builder.h"
+#include "ngx_hivemind/routing/site_rules.h"
 #include "tests/unit/nginx/ngx_table.h"
 
 #include <stdio.h>

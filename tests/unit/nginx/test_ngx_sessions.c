@@ -1,5 +1,5 @@
 /* Tests when a session stays on its endpoint: with a sticky cookie, and with close=failing. */
-#include "ngx_hivemind/load_balancer.h"
+#include "ngx_hivemind/routing/load_balancer.h"
 #include "tests/unit/nginx/ngx_table.h"
 
 #include <stdlib.h>

@@ -2,9 +2,9 @@
  * writer crashes, memory exhaustion, hostile bytes, and the file that persists the table across
  * restarts. */
 #include "core/base/random.h"
-#include "ngx_hivemind/load_balancer.h"
-#include "ngx_hivemind/table_file_format.h"
-#include "ngx_hivemind/table_json.h"
+#include "ngx_hivemind/routing/load_balancer.h"
+#include "ngx_hivemind/routing/table_file_format.h"
+#include "ngx_hivemind/routing/table_json.h"
 #include "tests/unit/nginx/ngx_table.h"
 
 #include <fcntl.h>

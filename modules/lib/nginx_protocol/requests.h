@@ -1,0 +1,21 @@
+/* Requests to role nginx about sites and certificates. Only its nodes can read the private keys. */
+#pragma once
+
+enum hm_nginx_request {
+    HM_NGINX_REQUEST_SECRET =
+        1, /* between nodes of the role (modules/lib/common/shared_secret.h) */
+    /* Returns a JSON list with `site`, `issuer`, `until`, `state`, the command `fix` if the
+     * operator must act, and the expiry `ends` in Unix seconds (0: no certificate yet). */
+    HM_NGINX_REQUEST_CERTIFICATES,
+    HM_NGINX_REQUEST_PUBLIC_KEY, /* returns the public key that encrypts added certificates */
+    HM_NGINX_REQUEST_EXPORT, /* body: a site; returns PEM text, only to local root. Without a site:
+                            the CA URLs and the ACME account key */
+    /* These requests need the privilege to change shared data: */
+    HM_NGINX_REQUEST_ADD,    /* body: encrypted PEM text; returns what was added */
+    HM_NGINX_REQUEST_REMOVE, /* body: a site; if empty, the ACME account, which is then recreated */
+    HM_NGINX_REQUEST_SITES,  /* body as for SWITCH; returns the sites, one per line */
+    HM_NGINX_REQUEST_SWITCH, /* "URL ZONE" selects the CA for a zone; "off ZONE" disables ACME */
+    HM_NGINX_REQUEST_RENEW,  /* body: a site whose certificate the cluster obtains */
+    /* This request needs no privilege: */
+    HM_NGINX_REQUEST_SITE_RULES, /* returns the JSON of ngx_hivemind/node/site_list.h */
+};

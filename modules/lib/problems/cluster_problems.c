@@ -1,0 +1,414 @@
+#include "modules/lib/problems/cluster_problems.h"
+
+#include "core/base/utf8.h"
+#include "core/base/words.h"
+#include "core/show/json.h"
+#include "core/wire/lost_services_text.h"
+#include "core/wire/site_settings.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#define NAMED_MAX      4u /* maximum number of instances or nodes listed in one problem */
+#define LOST_NAMES_MAX 1024u
+#define REBOOT_MS      600000u /* a node that was shut down gets this long to return */
+
+#define REPLY_INSTANCES_MAX 65536u /* capacity of the message instances_reply */
+
+struct report {
+    struct hm_problem_list list;
+    struct hm_cluster_survey *survey;
+    struct hm_name own; /* the surveyed node */
+    const struct hm_failed_node *failed[HM_FAILED_NODES_MAX];
+    size_t failed_count;
+    uint64_t now_ms; /* Unix milliseconds */
+};
+
+static bool contains_text(struct hm_bytes text, const char *part)
+{
+    return text.size && memmem(text.data, text.size, part, strlen(part));
+}
+
+static const char *describe_outage(const struct hm_failed_node *node)
+{
+    return node->was_stopped ? "was shut down" : "failed";
+}
+
+/* ---- the surveyed node and the control plane ---- */
+
+static void check_health(struct report *report)
+{
+    const struct hm_cluster_survey *survey = report->survey;
+    const struct hm_status_reply *status = &survey->status;
+    if (hm_cluster_survey_lacks_quorum(survey)) {
+        hm_problem_list_add(&report->list, HM_PROBLEM_NO_QUORUM, "",
+                            "the control plane has no quorum");
+        hm_problem_set_detail(
+            &report->list, "start the control nodes that are down. Until then no node can join or "
+                           "be removed, and the last known data is served. If the nodes are "
+                           "permanently lost, see `hivemind help recovery`");
+        hm_problem_set_command(&report->list, NULL, "hivemind control status");
+    } else if (status->status != HM_OK ||
+               hm_bytes_has_prefix(status->verdict, hm_bytes_of_text("healthy, but"))) {
+        bool is_healthy = status->status == HM_OK;
+        hm_problem_list_add(&report->list,
+                            is_healthy ? HM_PROBLEM_NODE_WARNING : HM_PROBLEM_NODE_UNHEALTHY,
+                            report->own.text, "node %s %s", report->own.text,
+                            is_healthy ? "reports a warning" : "is not healthy");
+        hm_problem_set_detail(&report->list, "%.*s", HM_TEXT(status->verdict));
+        hm_problem_set_command(&report->list, &report->own, "hivemind doctor");
+    }
+    struct hm_bytes older = hm_cluster_survey_status_field(survey, "control.older");
+    if (older.size) {
+        hm_problem_list_add(&report->list, HM_PROBLEM_OLDER_RELEASE, "",
+                            "some members run an older release");
+        hm_problem_set_detail(&report->list, "%.*s", HM_TEXT(older));
+    }
+}
+
+/* Roles report their own failures as status fields, with a command that the node has quoted. */
+static void check_failing_roles(struct report *report)
+{
+    const struct hm_status_reply *status = &report->survey->status;
+    const size_t skipped = strlen(HM_STATUS_FIELD_FAILING);
+    HM_EACH(status->details, status->details_count, field) {
+        if (!hm_bytes_has_prefix(field->key, hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
+            continue;
+        }
+        char *value = (char *)hm_arena_copy(&report->survey->arena, field->value).data;
+        char *separator = strstr(value, "; ");
+        if (separator) {
+            hm_problem_list_add(&report->list, HM_PROBLEM_ROLE_FAILING, "", "%.*s",
+                                (int)(field->key.size - skipped),
+                                (const char *)field->key.data + skipped);
+            hm_problem_set_detail(&report->list, "%.*s", (int)(separator - value), value);
+            hm_problem_list_set_raw_command(&report->list, &report->own, separator + 2);
+        }
+    }
+}
+
+static void check_queries(struct report *report)
+{
+    static const char *const topics[HM_SURVEY_ROLES] = {
+        [HM_SURVEY_STATUS] = "node status", [HM_SURVEY_CONTROL] = "control plane",
+        [HM_SURVEY_MEMBERS] = "members",    [HM_SURVEY_SERVICES] = "services",
+        [HM_SURVEY_EVENTS] = "event log",   [HM_SURVEY_TOKENS] = "join tokens",
+    };
+    for (size_t step = 0; step < HM_SURVEY_ROLES; step++) {
+        if (report->survey->errors[step]) {
+            hm_problem_list_add(&report->list, HM_PROBLEM_QUERY_FAILED, "", "cannot query the %s",
+                                topics[step]);
+            hm_problem_set_detail(&report->list, "%s", report->survey->errors[step]);
+        }
+    }
+}
+
+/* ---- other nodes ---- */
+
+/* True for the node in the nginx of a machine whose daemon has failed too. */
+static bool is_nginx_of_failed_machine(const struct report *report, const struct hm_name *name)
+{
+    return HM_FIND(report->failed, report->failed_count, node,
+                   strncasecmp(name->text, (*node)->name.text, (*node)->name.size) == 0 &&
+                       strcmp(name->text + (*node)->name.size, "-nginx") == 0) != NULL;
+}
+
+static void report_absent_node(struct report *report, const struct hm_failed_node *node)
+{
+    const char *name = node->name.text;
+    if (node->was_stopped && report->now_ms < node->time_ms + REBOOT_MS) {
+        hm_problem_list_add(&report->list, HM_PROBLEM_NODE_STOPPED, name, "node %s was shut down",
+                            name);
+        hm_problem_set_detail(&report->list, "it stopped gracefully at %s, and may be rebooting",
+                              HM_TIME_TEXT(node->time_ms));
+        return;
+    }
+    hm_problem_list_add(&report->list, HM_PROBLEM_NODE_FAILED, name, "node %s is down", name);
+    hm_problem_set_detail(&report->list,
+                          "it %s at %s. Start or replace the node. If it was retired, run "
+                          "`hivemind forget %s`",
+                          describe_outage(node), HM_TIME_TEXT(node->time_ms), name);
+    hm_problem_set_command(&report->list, NULL, "hivemind token create --like %s", name);
+}
+
+static void check_nodes(struct report *report)
+{
+    const struct hm_members_reply *members = &report->survey->members;
+    HM_EACH(report->failed, report->failed_count, node) {
+        if (!is_nginx_of_failed_machine(report, &(*node)->name)) {
+            report_absent_node(report, *node);
+        }
+    }
+    HM_EACH(members->members, members->members_count, view) {
+        const struct hm_name *name = &view->member.name;
+        if (contains_text(view->state, "suspect")) {
+            hm_problem_list_add(&report->list, HM_PROBLEM_NODE_SUSPECT, name->text,
+                                "node %s does not respond", name->text);
+            hm_problem_set_detail(
+                &report->list, "the control plane removes the node once the failure is confirmed");
+            hm_problem_set_command(&report->list, name, "hivemind doctor");
+        }
+    }
+}
+
+/* Services can be healthy and still unreachable because no node is left to serve clients. */
+static void check_roles(struct report *report)
+{
+    const struct hm_control_sides *modules = report->survey->modules;
+    HM_EACH(modules->items, modules->count, module) {
+        const struct hm_control_hooks *hooks = module->hooks;
+        const char *outage = hooks->role && hooks->problems ? hooks->problems->outage : NULL;
+        bool is_missing = outage && !hm_cluster_survey_has_role(report->survey, hooks->role);
+        for (size_t i = 0; is_missing && i < report->failed_count; i++) {
+            const struct hm_failed_node *node = report->failed[i];
+            if (HM_FIND(node->roles, node->role_count, role,
+                        hm_name_is(&role->name, hooks->role))) {
+                hm_problem_list_add(&report->list, HM_PROBLEM_ROLE_DOWN, hooks->role,
+                                    "no node with role %s is running", hooks->role);
+                hm_problem_set_detail(&report->list, "%s, because node %s %s", outage,
+                                      node->name.text, describe_outage(node));
+                hm_problem_set_command(&report->list, &node->name, "hivemind doctor");
+                break;
+            }
+        }
+    }
+}
+
+/* ---- services ---- */
+
+static int compare_instances(const void *a, const void *b)
+{
+    const struct hm_instance_view *first = a;
+    const struct hm_instance_view *second = b;
+    return strcasecmp(first->service.text, second->service.text);
+}
+
+/* The removal brake keeps the instances of failed hosts in the catalog as passing. */
+static bool is_healthy(const struct hm_instance_view *instance)
+{
+    return instance->passing && !contains_text(instance->reason, "removal brake");
+}
+
+/* Checks the `count` instances of one service. Draining is intentional, and so is an instance that
+ * awaits its first check while another instance is healthy. */
+static void check_service(struct report *report, const struct hm_instance_view *instances,
+                          size_t count)
+{
+    const char *name = instances->service.text;
+    size_t healthy = HM_SUM(instances, count, instance, is_healthy(instance));
+    size_t faulty = 0;
+    HM_LOCAL(hm_buf, reasons);
+    HM_EACH(instances, count, instance) {
+        bool is_starting = healthy && !instance->served && instance->health == HM_HEALTH_UNKNOWN;
+        bool is_draining = hm_bytes_has_prefix(instance->reason, hm_bytes_of_text("draining"));
+        if (!is_healthy(instance) && !is_starting && !is_draining && faulty++ < NAMED_MAX) {
+            hm_buf_printf(&reasons, "%s%s: %.*s", reasons.size ? "; " : "", instance->host.text,
+                          HM_TEXT(instance->reason));
+        }
+    }
+    if (!faulty) {
+        return;
+    }
+    if (healthy) {
+        hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DEGRADED, name,
+                            "service %s: %zu of %zu instances unhealthy", name, faulty, count);
+    } else {
+        hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, name, "service %s is down",
+                            name);
+    }
+    hm_problem_set_detail(&report->list, "%s%s", hm_buf_text(&reasons),
+                          faulty > NAMED_MAX ? "; and more" : "");
+    hm_problem_set_command(&report->list, count == 1 ? &instances->host : NULL,
+                           "hivemind services %s", name);
+}
+
+/* Returns true if the service has no instance and is not in the set `seen`, and adds it to that
+ * set. */
+static bool mark_missing_service(const struct report *report, json_t *seen,
+                                 const struct hm_name *service)
+{
+    const struct hm_instances_reply *all = &report->survey->services;
+    const struct hm_instance_view key = {.service = hm_name_lower(service)};
+    if (json_object_get(seen, key.service.text) ||
+        (all->instances_count &&
+         bsearch(&key, all->instances, all->instances_count, sizeof key, compare_instances))) {
+        return false;
+    }
+    json_object_set_new(seen, key.service.text, json_true());
+    return true;
+}
+
+/* Reports a service without instances, once. `host` is its last host; NULL: not known. */
+static void check_lost_service(struct report *report, json_t *seen, const struct hm_name *service,
+                               const struct hm_failed_node *host)
+{
+    if (!mark_missing_service(report, seen, service)) {
+        return;
+    }
+    hm_problem_list_add(&report->list, HM_PROBLEM_SERVICE_DOWN, service->text, "service %s is down",
+                        service->text);
+    if (host) {
+        hm_problem_set_detail(&report->list, "its host %s %s at %s, and no instance is left",
+                              host->name.text, describe_outage(host), HM_TIME_TEXT(host->time_ms));
+        hm_problem_set_command(&report->list, &host->name, "hivemind doctor");
+    } else {
+        hm_problem_set_detail(&report->list,
+                              "its last host failed. Register the service again. If it was "
+                              "retired, run `hivemind forget %s`",
+                              service->text);
+        hm_problem_set_command(&report->list, NULL, "hivemind events --service %s", service->text);
+    }
+}
+
+/* The event log names the failed host, but may no longer retain that host's services. The catalog
+ * lists the lost services, but only since its node started. Both sources are therefore needed. */
+static void check_lost_services(struct report *report, json_t *seen)
+{
+    HM_EACH(report->failed, report->failed_count, node) {
+        HM_EACH((*node)->services, (*node)->service_count, service) {
+            if (!hm_node_history_is_service_updated(&report->survey->history, *node, service)) {
+                check_lost_service(report, seen, service, *node);
+            }
+        }
+    }
+    struct hm_bytes list = report->survey->services.reason;
+    const size_t prefix = strlen(HM_LOST_SERVICES_PREFIX);
+    const size_t suffix = strlen(HM_LOST_SERVICES_SUFFIX);
+    if (list.size <= prefix + suffix) {
+        return;
+    }
+    list = (struct hm_bytes){list.data + prefix, list.size - prefix - suffix};
+    struct hm_bytes word;
+    for (size_t i = 0; i < LOST_NAMES_MAX && (word = hm_text_word(&list)).size; i++) {
+        struct hm_name service;
+        size_t size = word.size - (word.data[word.size - 1] == ',');
+        if (hm_name_set(&service, (const char *)word.data, size) && hm_name_is_service(&service)) {
+            check_lost_service(report, seen, &service, NULL);
+        }
+    }
+}
+
+/* Reports the routes of an instance whose target is not registered, once for each target. */
+static void check_routes(struct report *report, json_t *seen,
+                         const struct hm_instance_view *instance)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    uint32_t cursor = 0;
+    while (instance->vhosts_count &&
+           hm_tags_next(instance->tags, instance->tags_count, &cursor, tag)) {
+        const char *target = hm_path_route_service(tag);
+        struct hm_name service;
+        if (!target || !hm_name_set(&service, target, strlen(target)) ||
+            !mark_missing_service(report, seen, &service)) {
+            continue;
+        }
+        hm_problem_list_add(&report->list, HM_PROBLEM_ROUTE_BROKEN, instance->service.text,
+                            "a route of %.*s points to the unknown service %s",
+                            HM_TEXT(instance->vhosts->name), service.text);
+        hm_problem_set_detail(&report->list,
+                              "requests for that route get status 502. Register %s, or correct "
+                              "`%s` of service %s on %s",
+                              service.text, tag, instance->service.text, instance->host.text);
+        hm_problem_set_command(&report->list, NULL, "hivemind services");
+    }
+}
+
+static void check_services(struct report *report)
+{
+    struct hm_instances_reply *all = &report->survey->services;
+    if (report->survey->errors[HM_SURVEY_SERVICES]) {
+        return;
+    }
+    if (all->instances_count > 1) {
+        qsort(all->instances, all->instances_count, sizeof *all->instances, compare_instances);
+    }
+    json_auto_t *missing = json_object();
+    check_lost_services(report, missing);
+    if (all->instances_count < REPLY_INSTANCES_MAX) { /* a truncated list may lack the target */
+        HM_EACH(all->instances, all->instances_count, instance) {
+            check_routes(report, missing, instance);
+        }
+    }
+    for (size_t first = 0, end = 0; first < all->instances_count; first = end) {
+        while (end < all->instances_count &&
+               compare_instances(&all->instances[first], &all->instances[end]) == 0) {
+            end++;
+        }
+        check_service(report, &all->instances[first], end - first);
+    }
+}
+
+/* ---- join tokens ---- */
+
+#define TOKEN_WARNING_MS (UINT64_C(30) * 24 * 3600 * 1000)
+
+/* Returns true for a long-lived token that has admitted machines and is meant to admit more, as in
+ * a machine image. A token for one permanent machine has served its purpose after the join. */
+static bool is_token_in_use(const struct hm_token_view *token)
+{
+    bool is_reusable = token->ephemeral || (token->offline && token->name.size == 0);
+    bool has_uses_left = token->uses == 0 || token->used < token->uses;
+    return is_reusable && has_uses_left && token->used > 0 && !hm_text_is(token->state, "revoked");
+}
+
+static void check_tokens(struct report *report)
+{
+    const struct hm_tokens_reply *all = &report->survey->tokens;
+    HM_EACH(all->tokens, all->tokens_count, token) {
+        if (!is_token_in_use(token) || token->until_ms > report->now_ms + TOKEN_WARNING_MS) {
+            continue;
+        }
+        char id[sizeof "01234567"];
+        snprintf(id, sizeof id, "%08x", token->token);
+        hm_problem_list_add(&report->list, HM_PROBLEM_TOKEN_EXPIRING, id, "join token %s %s at %s",
+                            id, token->until_ms > report->now_ms ? "expires" : "expired",
+                            HM_TIME_TEXT(token->until_ms));
+        hm_problem_set_detail(
+            &report->list,
+            "new machines cannot join with an expired token; members are not affected. Replace the "
+            "token in your images and token files, and then run `hivemind token revoke %s`",
+            id);
+        hm_problem_set_command(&report->list, NULL, "hivemind token list");
+    }
+}
+
+/* ---- modules ---- */
+
+static void check_modules(struct report *report)
+{
+    const struct hm_cluster_survey *survey = report->survey;
+    for (size_t i = 0; i < survey->modules->count; i++) {
+        const struct hm_problem_source *source = survey->modules->items[i].hooks->problems;
+        if (survey->roles[i].error) {
+            hm_problem_list_add(&report->list, HM_PROBLEM_QUERY_FAILED, "", "cannot query the %s",
+                                source->topic ? source->topic
+                                              : survey->modules->items[i].module.text);
+            hm_problem_set_detail(&report->list, "%s", survey->roles[i].error);
+        } else if (survey->roles[i].reply.size) {
+            source->report(survey->roles[i].reply, &report->list);
+        }
+    }
+}
+
+/* ---- the list ---- */
+
+json_t *hm_cluster_problems_list(struct hm_cluster_survey *survey, uint64_t now_ms)
+{
+    struct report report = {.survey = survey, .now_ms = now_ms};
+    struct hm_bytes own = hm_cluster_survey_status_field(survey, "name");
+    (void)!hm_name_set(&report.own, (const char *)own.data, own.size);
+    report.failed_count = hm_node_history_find_failed(&survey->history, &survey->members,
+                                                      &survey->services, now_ms, report.failed);
+    hm_problem_list_init(&report.list);
+    check_health(&report);
+    check_failing_roles(&report);
+    check_queries(&report);
+    check_nodes(&report);
+    check_roles(&report);
+    check_services(&report);
+    check_tokens(&report);
+    check_modules(&report);
+    return hm_problem_list_finish(&report.list);
+}

@@ -1,0 +1,202 @@
+#include "modules/lib/problems/cluster_survey.h"
+
+#include "core/base/assert.h"
+#include "core/base/words.h"
+#include "core/state/members.h"
+
+#define ROLE_TIMEOUT_MS 2000u
+/* Maximum pages of events to fetch; the retained events need 4 pages unless they are large. */
+#define EVENT_PAGES_MAX 16u
+
+struct hm_bytes hm_cluster_survey_status_field(const struct hm_cluster_survey *survey,
+                                               const char *key)
+{
+    const struct hm_pair *field = HM_FIND(survey->status.details, survey->status.details_count, one,
+                                          hm_text_is(one->key, key));
+    return field ? field->value : hm_bytes_of_text("");
+}
+
+bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey)
+{
+    return survey->status.status == HM_NO_QUORUM || survey->control.status == HM_NO_QUORUM;
+}
+
+bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const char *role)
+{
+    return HM_FIND(survey->members.members, survey->members.members_count, view,
+                   hm_member_has_role(&view->member, role)) != NULL;
+}
+
+/* ---- queries ---- */
+
+static bool is_member(const struct hm_cluster_survey *survey)
+{
+    struct hm_bytes phase = hm_cluster_survey_status_field(survey, "phase");
+    return hm_text_is(phase, "ready") || hm_bytes_has_prefix(phase, hm_bytes_of_text("member"));
+}
+
+static bool make_role_query(const struct hm_cluster_survey *survey, struct hm_message *query)
+{
+    if (survey->module_index == survey->modules->count) {
+        return false;
+    }
+    const struct hm_control_hooks *hooks = survey->modules->items[survey->module_index].hooks;
+    bool has_query = hooks->role && hooks->problems && hooks->problems->report;
+    if (!has_query || !hm_cluster_survey_has_role(survey, hooks->role)) {
+        return false;
+    }
+    *query = HM_MSG(role_call, .role = hm_name_of(hooks->role), .number = hooks->problems->request,
+                    .timeout_ms = ROLE_TIMEOUT_MS);
+    return true;
+}
+
+static void advance_step(struct hm_cluster_survey *survey)
+{
+    if (survey->step == HM_SURVEY_ROLES && survey->module_index + 1 < survey->modules->count) {
+        survey->module_index++;
+    } else {
+        survey->step++;
+    }
+}
+
+/* Returns false if the current step is to be skipped because its query could only time out. */
+static bool make_query(const struct hm_cluster_survey *survey, struct hm_message *query)
+{
+    bool reaches_control = survey->control.reporter.size > 0;
+    switch (survey->step) {
+    case HM_SURVEY_STATUS:
+        *query = HM_MSG(status_query);
+        return true;
+    case HM_SURVEY_CONTROL:
+        *query = HM_MSG(control_query);
+        return is_member(survey) && !survey->is_control_unreachable;
+    case HM_SURVEY_MEMBERS:
+        *query = HM_MSG(members_query, .all = reaches_control);
+        return is_member(survey);
+    case HM_SURVEY_SERVICES:
+        *query = HM_MSG(instances_query);
+        return is_member(survey);
+    case HM_SURVEY_EVENTS:
+        *query = HM_MSG(events_query, .from = survey->next_event);
+        return reaches_control && !survey->errors[HM_SURVEY_MEMBERS];
+    case HM_SURVEY_TOKENS:
+        *query = HM_MSG(tokens_query);
+        return reaches_control && !survey->errors[HM_SURVEY_MEMBERS];
+    case HM_SURVEY_ROLES:
+        return make_role_query(survey, query);
+    default:
+        return false;
+    }
+}
+
+bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_message *query)
+{
+    while (survey->step < HM_SURVEY_DONE && !make_query(survey, query)) {
+        advance_step(survey);
+    }
+    return survey->step < HM_SURVEY_DONE;
+}
+
+/* ---- replies ---- */
+
+/* Returns where the failure of the current query is recorded. */
+static const char **find_error(struct hm_cluster_survey *survey)
+{
+    return survey->step == HM_SURVEY_ROLES ? &survey->roles[survey->module_index].error
+                                           : &survey->errors[survey->step];
+}
+
+/* Records the failure of the current step unless `status` is HM_OK. Returns true for HM_OK. */
+static bool check_status(struct hm_cluster_survey *survey, uint16_t status, struct hm_bytes reason)
+{
+    if (status != HM_OK) {
+        *find_error(survey) = reason.size ? (const char *)hm_arena_copy(&survey->arena, reason).data
+                                          : hm_status_text((enum hm_status)status);
+    }
+    return status == HM_OK;
+}
+
+/* Returns a deep copy in the survey's arena; all zero if the reply cannot be decoded again. */
+static struct hm_message copy_reply(struct hm_cluster_survey *survey,
+                                    const struct hm_message *reply)
+{
+    HM_LOCAL(hm_buf, encoded);
+    struct hm_message copy;
+    hm_message_encode(&encoded, reply);
+    struct hm_bytes kept = hm_arena_copy(&survey->arena, hm_buf_view(&encoded));
+    enum hm_status status = hm_message_decode_first(kept, &survey->arena, &copy);
+    return check_status(survey, (uint16_t)status, (struct hm_bytes){0}) ? copy
+                                                                        : (struct hm_message){0};
+}
+
+/* Returns true if another page is to be requested. */
+static bool record_events(struct hm_cluster_survey *survey, const struct hm_events_reply *page)
+{
+    if (page->status != HM_COMPACTED && !check_status(survey, page->status, page->reason)) {
+        return false;
+    }
+    hm_node_history_apply(&survey->history, page);
+    survey->next_event = page->next;
+    return page->events_count > 0 && page->next <= survey->members.index &&
+           ++survey->event_pages < EVENT_PAGES_MAX;
+}
+
+void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
+                                    const struct hm_message *reply)
+{
+    static const enum hm_message_kind expected[HM_SURVEY_DONE] = {
+        [HM_SURVEY_STATUS] = HM_MSG_status_reply,   [HM_SURVEY_CONTROL] = HM_MSG_control_reply,
+        [HM_SURVEY_MEMBERS] = HM_MSG_members_reply, [HM_SURVEY_SERVICES] = HM_MSG_instances_reply,
+        [HM_SURVEY_EVENTS] = HM_MSG_events_reply,   [HM_SURVEY_TOKENS] = HM_MSG_tokens_reply,
+        [HM_SURVEY_ROLES] = HM_MSG_answer,
+    };
+    HM_ASSERT(survey->step < HM_SURVEY_DONE);
+    if (reply->kind != expected[survey->step]) {
+        if (reply->kind != HM_MSG_answer ||
+            check_status(survey, reply->answer.status, reply->answer.reason)) {
+            *find_error(survey) = "the node sent no valid reply";
+        }
+        advance_step(survey);
+        return;
+    }
+    switch (survey->step) {
+    case HM_SURVEY_STATUS:
+        survey->status = copy_reply(survey, reply).status_reply;
+        break;
+    case HM_SURVEY_CONTROL:
+        survey->control = copy_reply(survey, reply).control_reply;
+        break;
+    case HM_SURVEY_MEMBERS:
+        if (check_status(survey, reply->members_reply.status, reply->members_reply.reason)) {
+            survey->members = copy_reply(survey, reply).members_reply;
+            hm_event_hosts_note_members(&survey->history.names, &survey->members);
+        }
+        break;
+    case HM_SURVEY_SERVICES:
+        if (check_status(survey, reply->instances_reply.status, reply->instances_reply.reason)) {
+            survey->services = copy_reply(survey, reply).instances_reply;
+        }
+        break;
+    case HM_SURVEY_EVENTS:
+        if (record_events(survey, &reply->events_reply)) {
+            return;
+        }
+        break;
+    case HM_SURVEY_TOKENS:
+        survey->tokens = copy_reply(survey, reply).tokens_reply;
+        break;
+    default:
+        if (check_status(survey, reply->answer.status, reply->answer.reason)) {
+            survey->roles[survey->module_index].reply =
+                hm_arena_copy(&survey->arena, reply->answer.data);
+        }
+        break;
+    }
+    advance_step(survey);
+}
+
+void hm_cluster_survey_fini(struct hm_cluster_survey *survey)
+{
+    hm_node_history_fini(&survey->history);
+    hm_arena_fini(&survey->arena);
+}

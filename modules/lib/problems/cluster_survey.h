@@ -1,0 +1,60 @@
+/* Collects the cluster state from which cluster_problems.h derives the list of problems. The survey
+ * does no I/O. The caller sends each query to a node and passes the reply back:
+ *
+ *     while (hm_cluster_survey_next_query(&survey, &query)) {
+ *         hm_cluster_survey_record_reply(&survey, send(&query));
+ *     }
+ */
+#pragma once
+
+#include "core/state/scopes.h"
+#include "modules/lib/problems/failed_nodes.h"
+
+#include <jansson.h>
+
+enum hm_survey_step {
+    HM_SURVEY_STATUS,
+    HM_SURVEY_CONTROL,
+    HM_SURVEY_MEMBERS,
+    HM_SURVEY_SERVICES,
+    HM_SURVEY_EVENTS,
+    HM_SURVEY_TOKENS,
+    HM_SURVEY_ROLES, /* one query for each module that reports problems */
+    HM_SURVEY_DONE,
+};
+
+/* A new survey is all zero, except for `modules`. The result of a step that was skipped or has
+ * failed stays zero. */
+struct hm_cluster_survey {
+    bool is_control_unreachable; /* set by a caller that already knows, to avoid another timeout */
+    const struct hm_control_sides *modules; /* the installed modules; must outlive the survey */
+    enum hm_survey_step step;
+    size_t module_index; /* index of the module that HM_SURVEY_ROLES queries next */
+    struct hm_status_reply status;
+    struct hm_control_reply control;
+    struct hm_members_reply members;
+    struct hm_instances_reply services;
+    struct hm_node_history history;
+    struct hm_tokens_reply tokens;
+    struct hm_survey_role {
+        struct hm_bytes reply;
+        const char *error;               /* why the query failed; NULL: it did not fail */
+    } roles[HM_CONTROL_SIDES_MAX];       /* in the order of `modules` */
+    const char *errors[HM_SURVEY_ROLES]; /* why a step failed; NULL: it did not fail */
+    uint64_t next_event;
+    unsigned event_pages;
+    struct hm_arena arena;
+};
+
+/* Stores the next query in `query`. Returns false when the survey is complete. */
+bool hm_cluster_survey_next_query(struct hm_cluster_survey *survey, struct hm_message *query);
+/* Copies the reply to the last query. An error, a reply of another kind, or HM_MSG_NONE for a
+ * missing reply is recorded in `errors`, and the survey continues. */
+void hm_cluster_survey_record_reply(struct hm_cluster_survey *survey,
+                                    const struct hm_message *reply);
+/* Returns a field of the surveyed node's status; empty if there is no such field. */
+struct hm_bytes hm_cluster_survey_status_field(const struct hm_cluster_survey *survey,
+                                               const char *key);
+bool hm_cluster_survey_lacks_quorum(const struct hm_cluster_survey *survey);
+bool hm_cluster_survey_has_role(const struct hm_cluster_survey *survey, const char *role);
+void hm_cluster_survey_fini(struct hm_cluster_survey *survey);

@@ -1,0 +1,403 @@
+/* Checks of this machine's nginx, if hivemind's module is installed for it. */
+#include "modules/doctor/doctor.h"
+#include "modules/setup/setup.h"
+
+#include "core/io/text_file.h"
+#include "core/machine/program.h"
+#include "core/wire/message.h"
+#include "modules/lib/machine/nginx_install.h"
+#include "modules/lib/nginx_protocol/local_config.h"
+#include "modules/lib/nginx_protocol/requests.h"
+#include "modules/nginx/worker_usage.h"
+#include "modules/setup/plan.h"
+
+#include <hivemind/json.h>
+#include <hivemind/sites.h>
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define HTTPS_PORT 443
+#define TLS_MS     30000u
+#define PROBES_MAX 16u /* maximum number of nginx instances, and of certificates, to test */
+#define PID_FILE   "/run/nginx.pid"
+#define AVAILABLE  "/usr/share/nginx/modules-available/mod-http-hivemind.conf"
+#define ENABLED    "/etc/nginx/modules-enabled/50-mod-http-hivemind.conf"
+
+/* The block `hivemind {`, which makes nginx a member of the cluster. */
+#define MEMBER_BLOCK "(^|[;{}])\\s*hivemind\\s*\\{"
+
+/* Returns false if nginx or the Hivemind module is not installed. */
+static bool find_nginx(struct hm_nginx_install *out)
+{
+    return hm_nginx_find(out) && (*out->module || *out->enabled);
+}
+
+/* Test first, because a running nginx keeps its last valid configuration until it restarts. */
+static void fix_restart(struct hm_doctor *doctor)
+{
+    hm_doctor_fix(doctor, doctor->systemd ? "nginx -t && systemctl restart nginx"
+                                          : "nginx -t && service nginx restart");
+}
+
+/* ---- module and configuration ---- */
+
+void hm_check_nginx_module(struct hm_doctor *doctor)
+{
+    struct hm_nginx_install nginx;
+    HM_LOCAL(hm_buf, why);
+    if (geteuid() != 0 || !find_nginx(&nginx) || hm_nginx_accepts(&nginx, &why)) {
+        return;
+    }
+    const char *text = hm_arena_text(&doctor->arena, hm_buf_text(&why), why.size);
+    doctor->nginx_fault = text;
+    if (strstr(text, "hivemind") &&
+        (strstr(text, "binary compatible") || strstr(text, " instead of "))) {
+        hm_doctor_problem(
+            doctor, "%s was built for a different nginx version than %s %s, so nginx cannot start",
+            nginx.module, nginx.binary, nginx.version);
+        hm_doctor_fix(doctor, "apt-get install --reinstall libnginx-mod-http-hivemind");
+        fix_restart(doctor);
+    }
+}
+
+static void fix_emergency(struct hm_doctor *doctor, const struct hm_nginx_install *nginx,
+                          const char *text)
+{
+    char file[256];
+    unsigned line;
+    const char *place = strstr(text, " in /");
+    if (strstr(text, "unknown directive \"hivemind") && access(AVAILABLE, F_OK) == 0) {
+        hm_doctor_fix(doctor, "ln -sf " AVAILABLE " " ENABLED);
+    } else if (strstr(text, "unknown directive \"hivemind") && *nginx->module) {
+        hm_doctor_fix(doctor, "echo 'load_module %s;' > " ENABLED, nginx->module);
+    } else if (place && sscanf(place, " in %255[^:]:%u", file, &line) == 2) {
+        hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", line, file);
+    } else {
+        hm_doctor_fix(doctor, "nginx -t");
+    }
+    fix_restart(doctor);
+}
+
+void hm_check_nginx_configuration(struct hm_doctor *doctor)
+{
+    struct hm_nginx_install nginx;
+    if (!find_nginx(&nginx) || hm_doctor_has_problem(doctor, "nginx-module")) {
+        return;
+    }
+    if (geteuid() != 0) {
+        hm_doctor_skip(doctor, "only root can test the nginx configuration");
+    } else if (doctor->nginx_fault) {
+        hm_doctor_problem(doctor, "the nginx configuration is invalid: %s", doctor->nginx_fault);
+        fix_emergency(doctor, &nginx, doctor->nginx_fault);
+    }
+}
+
+/* ---- the running nginx ---- */
+
+/* The pid of nginx's master; 0: not running, or its pid file is elsewhere. */
+static int find_master(void)
+{
+    HM_LOCAL(hm_buf, text);
+    char path[64];
+    (void)hm_text_read(PID_FILE, &text);
+    int pid = atoi(hm_buf_text(&text));
+    snprintf(path, sizeof path, "/proc/%d", pid);
+    return pid > 0 && access(path, F_OK) == 0 ? pid : 0;
+}
+
+void hm_doctor_fix_no_node(struct hm_doctor *doctor)
+{
+    HM_AUTO(hm_doctor_fini) struct hm_doctor nginx = {.options = doctor->options};
+    nginx.answers = hm_control_find_nginx(&nginx.client);
+    hm_doctor_query_status(&nginx);
+    const char *name = hm_doctor_status_field(&nginx, "name");
+    if (name) {
+        hm_doctor_fix(doctor,
+                      "# if this machine runs only nginx, nothing is missing; check it with: "
+                      "hivemind doctor --socket /run/hivemind/%s.sock",
+                      name);
+    }
+    hm_doctor_fix(doctor, "hivemind init  # creates a new cluster; to join an existing cluster, "
+                          "run `hivemind join -` instead");
+}
+
+bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
+{
+    bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
+    if (has_two_nodes) {
+        const char *name = doctor->place.name.text;
+        hm_doctor_fix(doctor,
+                      "# Get a token with `hivemind token create --like %s`, and run this on the "
+                      "clone (which may be the other machine). The clone starts without services:",
+                      name);
+        hm_doctor_fix(doctor,
+                      may_be_original ? "# hivemind join --move --name %.50s-2 -"
+                                      : "hivemind join --move --name %.50s-2 -",
+                      name);
+    }
+    return has_two_nodes;
+}
+
+/* Reports an nginx node that has not joined the cluster, unless other findings may be the cause. */
+static void check_nginx_node(struct hm_doctor *doctor)
+{
+    HM_AUTO(hm_doctor_fini) struct hm_doctor node = {.options = doctor->options};
+    bool is_queried = !doctor->problems.count && hm_control_find_nginx(&node.client);
+    node.answers = is_queried;
+    hm_doctor_query_status(&node);
+    if (access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
+        hm_doctor_check_node_key(doctor, &node, HM_SETUP_NGINX_DATA "/node");
+    }
+    if (is_queried && !node.verdict) { /* only the nginx master holds the socket */
+        hm_doctor_problem(
+            doctor,
+            "the nginx node is not running, so nginx is using its last known routing table");
+        hm_doctor_fix(doctor,
+                      "grep hivemind: /var/log/nginx/error.log | tail -n 3  # shows the cause");
+    } else if (node.status.status != HM_OK) {
+        hm_doctor_problem(doctor, "nginx node: %s", node.verdict);
+        const char *obstacle = hm_doctor_status_field(&node, "joining.obstacle");
+        if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor, true)) {
+            return;
+        }
+        if (hm_doctor_status_field(&node, "joining.revoked") &&
+            strcmp(doctor->file, HM_SETUP_FILE) == 0) {
+            hm_doctor_fix(doctor, HM_DOCTOR_JOIN);
+        } else if (obstacle && strcmp(obstacle, "allow") == 0) {
+            hm_doctor_fix(doctor, "# run the command above on a control node");
+        } else if (strncmp(node.verdict, "cut off", 7) == 0) {
+            hm_doctor_fix(doctor,
+                          "hivemind doctor --socket /run/hivemind/%s.sock  # checks whether a "
+                          "firewall blocks the nginx node's port",
+                          hm_doctor_status_field(&node, "name"));
+        } else {
+            hm_doctor_fix(doctor, strcmp(doctor->file, HM_SETUP_FILE) == 0
+                                      ? "hivemind init  # configures the name and the join "
+                                        "addresses of the nginx node"
+                                      : "grep -rA9 'hivemind {' /etc/nginx  # check key_file and "
+                                        "join; restart nginx after a change");
+        }
+    } else if (hm_doctor_status_field(&node,
+                                      "nginx.refused")) { /* the host may have other addresses */
+        hm_doctor_note(doctor, "nginx is %s", hm_doctor_status_field(&node, "nginx.refused"));
+    }
+}
+
+void hm_check_nginx_running(struct hm_doctor *doctor)
+{
+    struct hm_nginx_install nginx;
+    check_nginx_node(doctor);
+    if (geteuid() == 0 && !hm_doctor_has_problem(doctor, "nginx-module") &&
+        !hm_doctor_has_problem(doctor, "nginx-configuration") && find_nginx(&nginx) &&
+        find_master() == 0 && !hm_control_find_nginx(NULL) && hm_nginx_has(&nginx, MEMBER_BLOCK)) {
+        hm_doctor_problem(doctor,
+                          "nginx is not running, so this machine does not serve any virtual hosts");
+        hm_doctor_fix(doctor, strcmp(doctor->file, HM_SETUP_FILE) == 0
+                                  ? "hivemind init  # starts nginx, or reports why it cannot start"
+                              : doctor->systemd ? "systemctl start nginx"
+                                                : "service nginx start");
+    }
+}
+
+void hm_check_nginx_loaded(struct hm_doctor *doctor)
+{
+    struct hm_nginx_install nginx;
+    char wanted[HM_PROGRAM_PATH_BYTES + 16];
+    HM_LOCAL(hm_buf, maps);
+    int pid = find_nginx(&nginx) && *nginx.module && *nginx.enabled ? find_master() : 0;
+    if (pid == 0 || hm_doctor_has_problem(doctor, "nginx-module") ||
+        hm_doctor_has_problem(doctor, "nginx-configuration")) {
+        return;
+    }
+    if (!hm_text_read_proc(pid, "maps", &maps)) {
+        hm_doctor_skip(doctor, "only root can see which modules nginx has loaded");
+        return;
+    }
+    const char *name = strrchr(nginx.module, '/') + 1;
+    snprintf(wanted, sizeof wanted, "%s (deleted)", name);
+    bool replaced = strstr(hm_buf_text(&maps), wanted) != NULL;
+    if (replaced || !strstr(hm_buf_text(&maps), name)) {
+        hm_doctor_problem(doctor,
+                          replaced
+                              ? "nginx (pid %d) is still running a previous version of module %s"
+                              : "nginx (pid %d) has not loaded the installed module %s",
+                          pid, nginx.module);
+        fix_restart(doctor);
+    }
+}
+
+/* ---- connection limits ---- */
+
+#define USAGE_PERCENT_MAX         90u
+#define SUGGESTED_CONNECTIONS_MIN 8192u
+
+static bool is_near_limit(uint64_t used, uint64_t limit)
+{
+    return used * 100 >= limit * USAGE_PERCENT_MAX;
+}
+
+void hm_check_nginx_connections(struct hm_doctor *doctor)
+{
+    struct hm_nginx_install nginx;
+    struct hm_worker_usage usage;
+    int pid = find_master();
+    if (pid == 0 || doctor->nginx_fault || !find_nginx(&nginx)) {
+        return;
+    }
+    if (geteuid() != 0 || !hm_worker_usage_measure(&nginx, pid, &usage)) {
+        hm_doctor_skip(
+            doctor,
+            "cannot count the connections of nginx: this requires root and a running worker");
+        return;
+    }
+    bool lacks_connections = is_near_limit(usage.connections, usage.connections_max);
+    unsigned suggested = usage.connections_max * (lacks_connections || usage.was_exhausted ? 2 : 1);
+    suggested = hm_max(suggested, SUGGESTED_CONNECTIONS_MIN);
+    HM_LOCAL(hm_buf, advice);
+    hm_buf_printf(&advice,
+                  "set `worker_connections %u;` in the `events` block, and `worker_rlimit_nofile "
+                  "%u;` above that block",
+                  suggested, 2 * hm_max(suggested, usage.files));
+    if (lacks_connections || is_near_limit(usage.files, usage.files_max)) {
+        hm_doctor_problem(doctor,
+                          "an nginx worker uses %u of %u connections (worker_connections) and %u "
+                          "of %u open files (worker_rlimit_nofile). At either limit, requests to "
+                          "all sites fail. Each proxied request or WebSocket needs two connections",
+                          hm_min(usage.connections, usage.connections_max), usage.connections_max,
+                          usage.files, usage.files_max);
+        hm_doctor_fix_composed(doctor, "# %s", hm_buf_text(&advice));
+        hm_doctor_fix(doctor, "${EDITOR:-vi} %s", nginx.conf);
+        hm_doctor_fix(doctor, "nginx -t && nginx -s reload");
+    } else if (usage.was_exhausted) {
+        hm_doctor_note(doctor,
+                       "nginx has dropped requests since its last reload, because a worker reached "
+                       "its limit of %u worker_connections. In %s, %s. Then reload nginx",
+                       usage.connections_max, nginx.conf, hm_buf_text(&advice));
+    }
+}
+
+/* ---- differences between the nginx instances ---- */
+
+/* Only a missing item on an nginx that serves virtual hosts is a finding, because clients reach any
+ * of those instances. Other instances may have different purposes, and the contents of a file may
+ * depend on the machine. */
+void hm_check_nginx_files(struct hm_doctor *doctor)
+{
+    size_t i;
+    const json_t *difference;
+    json_auto_t *differences =
+        hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_REQUEST_DIFFERENCES);
+    json_array_foreach(differences, i, difference) {
+        const char *node = hm_json_text_at(difference, "node");
+        const char *other = hm_json_text_at(difference, "other");
+        const char *item = hm_json_text_at(difference, "item");
+        const char *file = hm_json_text_at(difference, "file");
+        if (!json_is_true(json_object_get(difference, "missing"))) {
+            hm_doctor_note(doctor, "%s differs between %s and %s (%s)", item, node, other, file);
+        } else if (!json_is_true(json_object_get(difference, "serves_sites"))) {
+            hm_doctor_note(doctor, "%s lacks %s, which %s has in %s", node, item, other, file);
+        } else {
+            hm_doctor_problem(doctor, "%s lacks %s, which %s has in %s", node, item, other, file);
+            hm_doctor_fix_on(doctor, hm_name_of(node), "# copy %s from the machine of %s", file,
+                             other);
+            hm_doctor_fix(doctor, "nginx -t && nginx -s reload");
+        }
+    }
+}
+
+/* ---- certificates ---- */
+
+static const char compare_certificates_script[] = {
+#include "compare_certificates.h"
+    0};
+
+/* Tests the certificates of some virtual hosts on all nginx instances in parallel, as a client. */
+static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
+{
+    const struct hm_message query = HM_MSG(services_query, .service = hm_name_of(HM_SITES_SERVICE));
+    char path[HM_PROGRAM_PATH_BYTES], wanted[PROBES_MAX][350];
+    const char *command[PROBES_MAX + 6] = {"sh", "-c", compare_certificates_script,
+                                           "compare_certificates"};
+    struct hm_message reply;
+    size_t count = 0, i;
+    json_t *site;
+    HM_LOCAL(hm_buf, places);
+    HM_LOCAL(hm_program_result, result);
+    json_array_foreach(sites, i, site) {
+        char until[64];
+        const char *name = hm_json_text_at(site, "site");
+        time_t ends = (time_t)json_integer_value(json_object_get(site, "ends"));
+        const struct tm *date = ends && count < PROBES_MAX ? gmtime(&ends) : NULL;
+        if (date && strftime(until, sizeof until, "%b %e %H:%M:%S %Y GMT", date)) {
+            snprintf(wanted[count], sizeof wanted[count], "%s%.253s %s", *name == '*' ? "any" : "",
+                     name + (*name == '*'), until);
+            command[5 + count] = wanted[count];
+            count++;
+        }
+    }
+    if (!count || !hm_doctor_query(doctor, &query, HM_MSG_services_reply, &reply)) {
+        return;
+    }
+    if (!hm_program_find("openssl", path)) {
+        hm_doctor_skip(doctor,
+                       "cannot check the certificates that nginx serves: openssl is not installed");
+        return;
+    }
+    for (i = 0; i < reply.services_reply.instances_count && i < PROBES_MAX; i++) {
+        struct hm_instance *nginx = &reply.services_reply.instances[i];
+        if (nginx->addr.port != HM_SITES_PORT) { /* clients do not use this port */
+            continue;
+        }
+        nginx->addr.port = HTTPS_PORT;
+        hm_buf_printf(&places, "%s=%s ", nginx->host.text, HM_ADDR_TEXT(&nginx->addr));
+    }
+    command[4] = hm_buf_text(&places);
+    (void)!hm_program_run(command, TLS_MS, &result);
+    struct hm_bytes rest = hm_buf_view(&result.output), line;
+    while (hm_text_line(&rest, &line)) {
+        char text[600], host[64], place[64], name[300], shown[64] = "";
+        snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
+        if (sscanf(text, "%63s %63s %299s %63[^\n]", host, place, name, shown) < 3) {
+            continue;
+        }
+        hm_doctor_problem(doctor,
+                          "nginx on %s presents %s%s for %s at %s; `hivemind https list` shows the "
+                          "expected certificate",
+                          host, *shown ? "a different certificate valid until " : "no certificate",
+                          shown, name, place);
+        hm_doctor_fix_on(doctor, hm_name_of(host),
+                         *shown ? "grep -rn ssl_certificate /etc/nginx  # replace a fixed "
+                                  "certificate file with $hivemind_certificate"
+                                : "ss -ltn sport = :443  # check that nginx is listening and that "
+                                  "the firewall port is open");
+    }
+}
+
+void hm_check_certificates(struct hm_doctor *doctor)
+{
+    size_t i;
+    json_t *site;
+    json_auto_t *sites = hm_doctor_query_role(doctor, HM_NGINX_ROLE, HM_NGINX_REQUEST_CERTIFICATES);
+    json_array_foreach(sites, i, site) {
+        if (*hm_json_text_at(site, "fix")) {
+            hm_doctor_problem(doctor, "certificate for %s: %s", hm_json_text_at(site, "site"),
+                              hm_json_text_at(site, "state"));
+            hm_doctor_fix(
+                doctor,
+                strstr(hm_json_text_at(site, "fix"), "install uacme")
+                    ? "apt-get install -y uacme  # on each machine with nginx"
+                : strstr(hm_json_text_at(site, "state"), "not readable")
+                    ? "hivemind https remove SITE  # if no former nginx node returns, remove the "
+                      "certificates that you added; ACME certificates are then reissued"
+                : json_integer_value(json_object_get(site, "ends"))
+                    ? "hivemind https add FILE.pem  # see `hivemind help own-certificates`"
+                : *hm_json_text_at(site, "site") == '*'
+                    ? "hivemind https on --wildcard ZONE"
+                    : "hivemind https on  # repeat your original options to retry immediately");
+        }
+    }
+    probe_certificates(doctor, sites);
+}

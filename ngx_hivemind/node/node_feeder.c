@@ -1,0 +1,532 @@
+/* Feeds the routing table from a cluster node of role nginx, whose catalog it follows. */
+#include "core/base/hash.h"
+#include "core/base/memory.h"
+#include "core/base/utf8.h"
+#include "core/io/address_cache.h"
+#include "core/io/address_monitor.h"
+#include "core/io/loop_handles.h"
+#include "core/wire/message.h"
+#include "modules/lib/nginx_protocol/local_config.h"
+#include "modules/lib/nginx_protocol/requests.h"
+#include "ngx_hivemind/https/certificate_orders.h"
+#include "ngx_hivemind/node/feeder.h"
+#include "ngx_hivemind/node/site_list.h"
+#include "ngx_hivemind/routing/route_builder.h"
+
+#include <hivemind/sites.h>
+
+#include <jansson.h>
+#include <sodium.h>
+
+#include <stdio.h>
+#include <string.h>
+
+#define ROLE HM_NGINX_ROLE
+
+/* The status request of the optional store module (modules/store/README.md). */
+#define STORE_ROLE   "store"
+#define STORE_STATUS 4u
+
+/* After this time without a ready node the reason is logged as an error. */
+#define LATE_MS 10000u
+
+/* A reload or upgrade restarts the node within this time. A stopped nginx must not stay in DNS
+ * answers for longer. */
+#define GRACE_MS 3000u
+
+/* Interval at which the router inputs are published to workers. */
+#define FIGURES_MS 1000u
+
+/* Polling interval for a running certificate order. Also the minimum interval between the ticks
+ * that changed virtual hosts cause, because each such tick scans all sites. */
+#define ORDER_MS 100u
+
+/* The timeout for writing one of the node's own records, and the interval between attempts. */
+#define WRITE_MS 10000u
+
+/* A record that describes this node. Its key is the node's lower-case name. */
+struct own_record {
+    const char *scope;
+    struct hm_bytes value; /* empty: the record must not exist */
+    hm_ms write_at;        /* the earliest time for the next write */
+};
+
+struct hm_feeder {
+    uv_loop_t *loop;
+    struct hm_feeder_sink sink;
+    /* Watches for changes of this node's address; NULL until it is open. */
+    struct hm_address_monitor *roaming;
+    struct hm_node_config node;
+    struct hm_timer *show; /* due when the catalog has changed; batches the changes */
+    struct hm_timer *late;
+    const struct hm_module *modules[1];
+    struct hm_buf line;
+    struct hm_endpoint_counts *counts; /* endpoint statistics; may be NULL */
+    struct hm_https https;
+    hm_ms last_tick_at;
+    hm_ms next_tick_at;
+    /* The local configuration items that this node publishes (local_config.h). */
+    struct own_record local_items;
+    struct own_record public_address;
+    struct hm_route_builder follow; /* changes of the catalog that are not in the table yet */
+    struct hm_address_cache *addresses;
+    uint64_t networks; /* checksum of the networks in `addresses` */
+    bool ready;        /* the catalog is complete */
+    bool stopped;
+    bool ending;        /* the process is about to exit */
+    void (*left)(void); /* called when the node has left the cluster; may be NULL */
+};
+
+/* The feeder, for the role's hooks, which get no pointer of the embedding program. There is one
+ * node per process. */
+static struct hm_feeder *only;
+
+/* Schedules the next tick for time `at`, unless a tick is due earlier. */
+static void advance_tick(struct hm_module_ctx *ctx, hm_ms at)
+{
+    only->next_tick_at = hm_min(only->next_tick_at, at);
+    hm_module_wake(ctx, only->next_tick_at);
+}
+
+static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
+{
+    hm_route_builder_note(&only->follow, note);
+    hm_shared_secret_change(&only->https.secret, note);
+    hm_timer_set(only->show, 0);
+    if (note->kind == HM_CHANGE_ALL) {
+        only->https.shown = only->https.version = 0;
+    }
+    if (only->https.secret.look_at == 0) {
+        advance_tick(ctx, hm_module_now(ctx));
+    } else if (note->kind == HM_CHANGE_VHOST) {
+        /* A new site may need a certificate. The random delay keeps the nginx nodes from all
+         * claiming the order together. */
+        hm_ms soon = hm_module_now(ctx) + randombytes_uniform(ORDER_MS);
+        advance_tick(ctx, hm_max(soon, only->last_tick_at + ORDER_MS));
+    }
+}
+
+/* Rescans this machine's networks, because Docker may add one at any time. */
+static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own)
+{
+    struct hm_route_builder *follow = &feeder->follow;
+    follow->own = *own;
+    hm_address_cache_update(feeder->addresses);
+    const struct hm_link_list *links = hm_address_cache_list(feeder->addresses);
+    follow->links = links->items;
+    follow->link_count = links->count;
+    uint64_t sum = HM_SUM(follow->links, follow->link_count, link,
+                          hm_hash_addr(&link->addr) + link->prefix_bits + link->inner);
+    if (sum != feeder->networks) {
+        feeder->networks = sum;
+        follow->all = true;
+        hm_timer_set(feeder->show, 0);
+    }
+}
+
+/* Restores a lost allowlist to the cluster. The write is rejected if the rule exists by then. */
+static void write_lost_rule(struct hm_bytes site, struct hm_bytes networks)
+{
+    struct hm_module_change change = {hm_name_of(HM_SCOPE_VHOST_ALLOWLISTS), site, true, networks};
+    hm_module_log(only->https.ctx, HM_LOG_ERROR, "restoring lost IP allowlist", "site=%.*s",
+                  HM_TEXT(site));
+    hm_module_write(only->https.ctx,
+                    &(struct hm_module_write){.changes = &change, .changes_count = 1}, HM_NEVER);
+}
+
+static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
+{
+    hm_https_start(&only->https, ctx);
+    look_at_networks(only, hm_module_address(ctx));
+    return HM_OK;
+}
+
+/* Updates the table. Until the catalog is complete, the table of the last process is better than a
+ * part of the catalog. */
+static void on_show(void *user)
+{
+    struct hm_feeder *feeder = user;
+    const struct hm_node *node =
+        feeder->ready && feeder->roaming ? hm_address_monitor_node(feeder->roaming) : NULL;
+    const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
+    if (catalog && (feeder->follow.count || feeder->follow.all)) {
+        hm_route_builder_show(&feeder->follow, feeder->sink.writer, catalog, hm_node_view(node),
+                              feeder->counts ? &feeder->counts->known : NULL, uv_now(feeder->loop));
+        hm_writer_current(feeder->sink.writer, true);
+        feeder->sink.changed(feeder->sink.context);
+    }
+}
+
+/* The node asks whether a change is served: updates the table now instead of waiting for the
+ * timer. */
+static bool on_serves(struct hm_module_ctx *ctx)
+{
+    (void)ctx;
+    on_show(only);
+    return only->follow.count == 0;
+}
+
+static void on_status(struct hm_module_ctx *ctx)
+{
+    hm_clock_status_field(&only->https.clock, ctx, "nginx.clock",
+                          "this node does not request certificates");
+    if (!only->left) { /* skipped when nginx leaves because of its configuration */
+        hm_shared_secret_status(&only->https.secret, ctx);
+    }
+    if (only->ready && only->follow.count) {
+        hm_module_status_field(ctx, "nginx.table",
+                               "out of memory: %zu services or virtual hosts are not updated",
+                               only->follow.count);
+    } else {
+        hm_module_status_field(ctx, "nginx.table", "up to date");
+    }
+    const struct hm_node *node =
+        only->ready && only->roaming ? hm_address_monitor_node(only->roaming) : NULL;
+    const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
+    struct hm_name host =
+        catalog ? hm_route_builder_refused(&only->follow, catalog) : (struct hm_name){0};
+    if (host.size) {
+        hm_module_status_field(
+            ctx, "nginx.refused",
+            "ignoring addresses of %s that are local to this machine, such as its "
+            "container or VPN addresses. Set `advertise` on that node to an address in "
+            "the shared network, or announce the service on this machine with --address",
+            host.text);
+    }
+}
+
+static void on_fini(struct hm_module_ctx *)
+{
+    hm_orders_stop(&only->https);
+}
+
+static void reply_site_list(struct hm_module_ctx *ctx, uint64_t token)
+{
+    HM_LOCAL(hm_buf, json);
+    struct hm_reply reply = {
+        .status = HM_BUSY,
+        .reason = hm_bytes_of_text(
+            "cannot list the sites: nginx is still loading the service catalog. Retry later")};
+    if (only->ready) {
+        on_show(only);
+        hm_site_list_append(ctx, only->sink.writer->table, &json);
+        reply = (struct hm_reply){.body = hm_buf_view(&json)};
+    }
+    hm_module_reply(ctx, token, &reply);
+}
+
+/* The node authorizes requests by role name, so reject requests addressed to any other name. */
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *request)
+{
+    if (strcmp(request->role, ROLE) != 0) {
+        struct hm_reply reply = {.status = HM_DENIED,
+                                 .reason = hm_bytes_of_text("send this request to role " ROLE)};
+        hm_module_reply(ctx, request->token, &reply);
+        return;
+    }
+    if (request->number == HM_NGINX_REQUEST_DIFFERENCES) {
+        HM_LOCAL(hm_buf, json);
+        hm_local_config_compare(ctx, &json);
+        hm_module_reply(ctx, request->token, &(struct hm_reply){.body = hm_buf_view(&json)});
+        return;
+    }
+    if (request->number == HM_NGINX_REQUEST_SITE_RULES) {
+        reply_site_list(ctx, request->token);
+        return;
+    }
+    hm_https_on_request(&only->https, request);
+}
+
+static void on_written(struct hm_module_ctx *, uint64_t write, const struct hm_reply *answer)
+{
+    hm_https_written(&only->https, write, answer);
+}
+
+/* Publishes the replica delays from a store node's status. A store node reports delays only for
+ * the datasets that it hosts. */
+static void publish_delays(const struct hm_reply *reply)
+{
+    json_t *all = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
+    json_t *dataset, *replicas, *replica;
+    json_int_t delay_ms;
+    const char *name, *host;
+    size_t i, j;
+    uint64_t round = ++only->counts->round << 32;
+    json_array_foreach(all, i, dataset) {
+        if (json_unpack(dataset, "{s:s, s:o}", "dataset", &name, "replicas", &replicas) != 0) {
+            continue;
+        }
+        json_array_foreach(replicas, j, replica) {
+            if (json_unpack(replica, "{s:s, s:I}", "node", &host, "delay_ms", &delay_ms) == 0) {
+                *hm_endpoint_counts_delay(only->counts, name, host) =
+                    round | hm_min((uint64_t)delay_ms, (uint64_t)UINT32_MAX);
+            }
+        }
+    }
+    json_decref(all);
+}
+
+static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *reply)
+{
+    if (!hm_shared_secret_answered(&only->https.secret, ctx, number, reply) &&
+        !hm_orders_answered(&only->https, number, reply)) {
+        publish_delays(reply);
+    }
+}
+
+/* Publishes the router inputs that workers need: the delays, and the location of the host with
+ * this nginx's address. */
+static void publish_router_inputs(struct hm_module_ctx *ctx)
+{
+    static const struct hm_outgoing_request request = {
+        .role = STORE_ROLE, .number = STORE_STATUS, .timeout_ms = FIGURES_MS};
+    struct hm_endpoint_counts *counts = only->counts;
+    const struct hm_name *name;
+    struct hm_module_host host;
+    size_t cursor = 0;
+    uint64_t number;
+    while (counts->wants_location && (name = hm_module_next_host(ctx, &cursor))) {
+        counts->is_located |=
+            hm_module_find_host(ctx, name, &host) &&
+            memcmp(host.addr->ip, hm_module_address(ctx)->ip, sizeof host.addr->ip) == 0 &&
+            hm_location_of_tags(host.tags, host.tag_count, &counts->location);
+    }
+    if (counts->wants_delays) {
+        (void)!hm_module_request(ctx, &request, &number);
+    }
+    counts->wants_location = counts->wants_delays = false;
+}
+
+/* Writes or deletes the record if the cluster has a different value. */
+static void publish_record(struct hm_module_ctx *ctx, struct own_record *own, hm_ms now)
+{
+    struct hm_name key = hm_name_lower(hm_module_name(ctx));
+    const struct hm_module_record *record = hm_role_record(ctx, own->scope, hm_name_bytes(&key));
+    bool is_current = record ? hm_bytes_equal(record->value, own->value) : own->value.size == 0;
+    if (!is_current && now >= own->write_at) {
+        own->write_at = now + WRITE_MS;
+        (void)hm_role_write(ctx, own->scope, hm_name_bytes(&key), record ? record->index : 0,
+                            own->value, WRITE_MS);
+    }
+}
+
+static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
+{
+    if (only->counts) {
+        publish_router_inputs(ctx);
+    }
+    look_at_networks(only, hm_module_address(ctx));
+    if (only->ready && !only->left) {
+        publish_record(ctx, &only->local_items, now);
+        publish_record(ctx, &only->public_address, now);
+    }
+    hm_https_tick(&only->https);
+    if (only->https.writer->changes.size) {
+        only->sink.changed(only->sink.context);
+    }
+    bool is_ordering = only->https.order.write || only->https.order.directory[0];
+    only->last_tick_at = now;
+    only->next_tick_at = now + (is_ordering ? ORDER_MS : FIGURES_MS);
+    hm_module_wake(ctx, only->next_tick_at);
+}
+
+static const struct hm_request_type requests[] = {
+    {HM_NGINX_REQUEST_SECRET, "secret", HM_SENT_BY_PEER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_CERTIFICATES, "list certificates", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_PUBLIC_KEY, "public key", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_EXPORT, "export", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_ADD, "add certificate", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_REMOVE, "remove certificate", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_SITES, "list sites", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_SWITCH, "select CA", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_RENEW, "renew", HM_SENT_BY_MEMBER, HM_ACCESS_COMMAND},
+    {HM_NGINX_REQUEST_SITE_RULES, "list site rules", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {HM_NGINX_REQUEST_DIFFERENCES, "list differences", HM_SENT_BY_MEMBER, HM_ACCESS_ANY},
+    {0},
+};
+
+static const char *const provided_roles[] = {ROLE, HM_NGINX_NO_SITES, NULL};
+static const char *const tracked_roles[] = {ROLE, NULL};
+
+static const struct hm_module role = {
+    .abi = HM_MODULE_ABI,
+    .kind = HM_MODULE_ROLE,
+    .name = ROLE,
+    .roles = provided_roles,
+    .tracked_roles = tracked_roles,
+    .feeds = HM_FEEDS_STATE,
+    .start = on_start,
+    .change = on_change,
+    .tick = on_tick,
+    .fini = on_fini,
+    .requests = requests,
+    .role_request = on_role_request,
+    .written = on_written,
+    .role_reply = on_answered,
+    .is_serving = on_serves,
+    .status = on_status,
+};
+
+/* The node starts, for the first time or after the machine's address has changed. The table stays
+ * as it is until the catalog was fetched again. */
+static void on_starts(void *context)
+{
+    struct hm_feeder *feeder = context;
+    feeder->sink.starts();
+    feeder->ready = false;
+    hm_writer_current(feeder->sink.writer, false);
+    hm_timer_set(feeder->late, LATE_MS);
+}
+
+/* The node waits for something; after LATE_MS that is logged. */
+static void on_waits(void *context, const char *why)
+{
+    struct hm_feeder *feeder = context;
+    hm_timer_set(feeder->late, why || !feeder->ready ? LATE_MS : HM_NEVER);
+}
+
+static void on_ready(void *context)
+{
+    struct hm_feeder *feeder = context;
+    feeder->ready = true;
+    feeder->follow.all = true;
+    hm_timer_set(feeder->late, HM_NEVER);
+    hm_timer_set(feeder->show, 0);
+}
+
+/* Writes a line to nginx's log, without control characters that could forge another line. */
+static void on_log(void *context, enum hm_log_level level, struct hm_bytes text)
+{
+    struct hm_feeder *feeder = context;
+    hm_buf_set(&feeder->line, text);
+    hm_utf8_make_plain(feeder->line.data, feeder->line.size);
+    hm_put_u8(&feeder->line, 0);
+    feeder->sink.log(feeder->sink.context, level, (const char *)feeder->line.data);
+}
+
+/* Logs as an error why the node is not ready. nginx hides lower levels by default, and the node
+ * only warns about such trouble, because it may pass. */
+static void on_late(void *user)
+{
+    struct hm_feeder *feeder = user;
+    char how[512];
+    HM_LOCAL(hm_buf, line);
+    if (feeder->stopped) {
+        exit(1); /* nginx respawns the process, which retries */
+    }
+    struct hm_node *node = hm_address_monitor_node(feeder->roaming);
+    snprintf(how, sizeof how, "%s", hm_address_monitor_waits_for(feeder->roaming));
+    if (node) {
+        (void)hm_node_health_summary(node, how, sizeof how);
+    }
+    hm_buf_printf(&line, "not ready after %u s, still using the last routing table: %s",
+                  LATE_MS / 1000, how);
+    on_log(feeder, HM_LOG_ERROR, hm_buf_view(&line));
+}
+
+static void on_stopped(void *context, enum hm_status status, const char *why)
+{
+    struct hm_feeder *feeder = context;
+    feeder->stopped = true;
+    if (feeder->left && status == HM_OK) {
+        feeder->left();
+    }
+    hm_timer_set(feeder->late, status == HM_OK ? HM_NEVER : LATE_MS);
+    if (!feeder->ending) {
+        HM_LOCAL(hm_buf, line);
+        hm_buf_printf(&line, "the node has %s: %s",
+                      status == HM_OK ? "left the cluster"
+                                      : "stopped, and nginx keeps the last routing table",
+                      status == HM_OK ? "nginx keeps the last routing table until it is reloaded"
+                      : *why          ? why
+                                      : hm_status_text(status));
+        on_log(feeder, HM_LOG_ERROR, hm_buf_view(&line));
+    }
+}
+
+struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config *config,
+                                  const struct hm_feeder_sink *sink, struct hm_buf *error)
+{
+    struct hm_feeder *feeder = hm_alloc(1, sizeof *feeder);
+    feeder->loop = loop;
+    feeder->sink = *sink;
+    feeder->addresses = hm_address_cache_new();
+    feeder->modules[0] = &role;
+    feeder->counts = config->counts;
+    feeder->local_items = (struct own_record){HM_LOCAL_CONFIG_SCOPE, config->local_items};
+    feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
+    feeder->follow.lost = write_lost_rule;
+    feeder->https.writer = sink->certificates;
+    feeder->https.are_shown = config->certificates;
+    feeder->show = hm_timer_open(loop, on_show, feeder);
+    feeder->late = hm_timer_open(loop, on_late, feeder);
+    only = feeder;
+    struct hm_addr listen = hm_socket_name(config->udp);
+    feeder->node = (struct hm_node_config){
+        .name = config->name,
+        .roles = {hm_name_of(ROLE), hm_name_of(HM_NGINX_NO_SITES)},
+        .role_count = config->hidden ? 2 : 1,
+        .key_id = hm_key_id(config->key),
+        .token = config->token,
+        .token_file = config->token_file,
+        .serve_joins = true,
+        .restart_grace_ms = GRACE_MS,
+        .renamed = true, /* the state directory belongs to this nginx alone, and the machine may get
+                            another host name */
+        .modules = feeder->modules,
+        .module_count = 1,
+    };
+    struct hm_address_monitor_config roaming = {
+        .node = &feeder->node,
+        .key = config->key,
+        .advertise = config->advertise,
+        .port = listen.port,
+        .udp = config->udp,
+        .tcp = config->tcp,
+        .data = config->data,
+        .lock = config->lock,
+        .control_fd = config->control,
+        .shared_user = true,
+        .join = config->join,
+        .join_count = config->join_count,
+        .events = {.context = feeder,
+                   .log = on_log,
+                   .starts = on_starts,
+                   .ready = on_ready,
+                   .waits = on_waits,
+                   .stopped = on_stopped},
+    };
+    if (hm_addr_is_none(&config->advertise) && !hm_addr_is_wildcard(&listen)) {
+        roaming.advertise = listen;
+    }
+    /* A failure needs no cleanup, because the process exits then. */
+    hm_timer_set(feeder->late, LATE_MS);
+    feeder->stopped = hm_address_monitor_open(loop, &roaming, &feeder->roaming, error) != HM_OK;
+    return feeder->stopped ? NULL : feeder;
+}
+
+bool hm_feeder_leave(struct hm_feeder *feeder, void (*left)(void))
+{
+    struct hm_node *node = hm_address_monitor_node(feeder->roaming);
+    HM_LOCAL(hm_buf, request);
+    if (feeder->stopped || (node && !hm_node_has_cluster(node))) {
+        return false; /* not a member; the next node may need the port */
+    }
+    if (node == NULL || !feeder->ready) {
+        return true;
+    }
+    feeder->left = left;
+    hm_message_encode(&request, &HM_MSG(leave));
+    /* Submit the request like a CLI command, and discard the reply. */
+    hm_node_control_owner(node, uv_now(feeder->loop), 0, hm_buf_view(&request));
+    return true;
+}
+
+void hm_feeder_stop(struct hm_feeder *feeder)
+{
+    feeder->ending = true;
+    if (!feeder->stopped) {
+        hm_address_monitor_stop(feeder->roaming);
+    }
+    hm_address_monitor_close(feeder->roaming); /* also notifies the cluster that the node stops */
+}

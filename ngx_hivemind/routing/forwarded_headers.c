@@ -1,0 +1,67 @@
+#include "ngx_hivemind/routing/forwarded_headers.h"
+
+#include "core/base/words.h"
+
+#include <string.h>
+#include <strings.h>
+
+static bool is_separator(uint8_t byte, const char *separators)
+{
+    return byte != 0 && strchr(separators, byte) != NULL;
+}
+
+static struct hm_bytes next_token(struct hm_bytes *rest, const char *separators)
+{
+    while (rest->size && is_separator(rest->data[0], separators)) {
+        rest->data++;
+        rest->size--;
+    }
+    struct hm_bytes token = {rest->data, 0};
+    while (rest->size && !is_separator(rest->data[0], separators)) {
+        rest->data++;
+        rest->size--;
+        token.size++;
+    }
+    return token;
+}
+
+static bool equals_ignoring_case(struct hm_bytes text, const char *word)
+{
+    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
+}
+
+struct hm_bytes hm_forwarded_next_item(struct hm_bytes *list)
+{
+    return next_token(list, ", \t");
+}
+
+bool hm_forwarded_next_parameter(struct hm_bytes *header, const char *name, struct hm_bytes *value)
+{
+    struct hm_bytes pair;
+    while ((pair = next_token(header, ",; \t")).size) {
+        if (!equals_ignoring_case(next_token(&pair, "="), name)) {
+            continue;
+        }
+        *value = pair.size ? (struct hm_bytes){pair.data + 1, pair.size - 1} : pair;
+        if (value->size >= 2 && value->data[0] == '"' && value->data[value->size - 1] == '"') {
+            *value = (struct hm_bytes){value->data + 1, value->size - 2};
+        }
+        return true;
+    }
+    return false;
+}
+
+bool hm_forwarded_parse_address(struct hm_bytes text, struct hm_addr *out)
+{
+    char address[HM_ADDR_TEXT_BYTES];
+    const uint8_t *hidden_port = text.size ? memmem(text.data, text.size, ":_", 2) : NULL;
+    if (hidden_port) {
+        text.size = (size_t)(hidden_port - text.data);
+    }
+    return hm_text_copy(text, address, sizeof address) && hm_addr_parse(address, 0, out);
+}
+
+bool hm_forwarded_is_https(struct hm_bytes scheme)
+{
+    return equals_ignoring_case(scheme, "https");
+}

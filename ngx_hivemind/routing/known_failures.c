@@ -1,0 +1,146 @@
+/* The shared cache of failed endpoints, and of services without working endpoints. */
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "ngx_hivemind/routing/load_balancer.h"
+#include "ngx_hivemind/routing/shared_state.h"
+
+#include <string.h>
+
+/* Finds the entry for `hash` among HM_BALANCE_MARKS entries of `size` bytes. If there is none,
+ * returns NULL or, with `take`, evicts the least recently used entry. */
+static void *find_mark(void *marks, size_t size, uint64_t hash, bool take)
+{
+    uint8_t *set =
+        (uint8_t *)marks + hash % (HM_BALANCE_MARKS / HM_BALANCE_WAYS) * HM_BALANCE_WAYS * size;
+#pragma GCC unroll 4
+    for (size_t i = 0; i < HM_BALANCE_WAYS; i++) {
+        struct hm_balance_mark *mark = (void *)(set + i * size);
+        if (mark->who == hash) {
+            return mark;
+        }
+    }
+    if (!take) {
+        return NULL;
+    }
+    struct hm_balance_mark *oldest = (void *)set;
+    for (size_t i = 1; i < HM_BALANCE_WAYS; i++) {
+        struct hm_balance_mark *mark = (void *)(set + i * size);
+        oldest = mark->used_at < oldest->used_at ? mark : oldest;
+    }
+    memset(oldest, 0, size);
+    oldest->who = hash;
+    return oldest;
+}
+
+struct hm_balance_failures *hm_known_failures(struct hm_balance_known *known,
+                                              const struct hm_addr *addr, bool take)
+{
+    return find_mark(known->failures, sizeof *known->failures, hm_hash_addr(addr), take);
+}
+
+struct hm_balance_service *hm_known_service(struct hm_balance_known *known, uint64_t hash,
+                                            bool take)
+{
+    return find_mark(known->services, sizeof *known->services, hash, take);
+}
+
+/* Failures add up only within fail_timeout. */
+static void add_failures(struct hm_balance *balance, const struct hm_balance_target *target,
+                         const struct hm_balance_tries *tries, uint32_t count, bool refused,
+                         hm_ms now)
+{
+    const struct hm_addr *addr = &tries->tried[tries->count - 1];
+    struct hm_balance_failures *failures = hm_known_failures(balance->known, addr, true);
+    struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
+    if (tries->since < failures->back_at) {
+        return;
+    }
+    if (hm_known_elapsed(failures->mark.used_at, now) >= target->fail_timeout) {
+        failures->count = 0;
+    }
+    failures->count += count;
+    failures->silent = tries->late;
+    failures->refused = refused;
+    failures->mark.used_at = now;
+    if (hm_addr_equal(&service->answered, addr)) {
+        service->answered = (struct hm_addr){0};
+    }
+}
+
+void hm_balance_late(struct hm_balance *balance, const struct hm_balance_target *target,
+                     struct hm_balance_tries *tries, hm_ms now)
+{
+    HM_ASSERT(tries->count > 0);
+    tries->late = true;
+    add_failures(balance, target, tries, target->max_fails, true, now);
+}
+
+void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tries *tries,
+                         hm_ms now)
+{
+    const struct hm_addr *addr = &tries->tried[tries->count - 1];
+    struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
+    struct hm_balance_failures *failures = hm_known_failures(balance->known, addr, false);
+    if (failures) {
+        *failures = (struct hm_balance_failures){0};
+    }
+    if (hm_addr_is_none(&service->answered) ||
+        hm_known_elapsed(service->answered_at, now) >= HM_KNOWN_NOTE_MS) {
+        service->answered = *addr;
+        service->answered_at = now;
+    }
+    service->probe_answered_at = tries->probing ? now : service->probe_answered_at;
+    /* An endpoint that is being stopped may still finish older requests. */
+    if (service->lost_at && service->lost_at <= tries->since) {
+        service->lost_at = 0;
+    }
+}
+
+void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target *target,
+                      struct hm_balance_tries *tries, enum hm_balance_end end, hm_ms now)
+{
+    hm_balance_streams(balance, tries);
+    tries->streams = false;
+    if (end == HM_BALANCE_UNTRIED) {
+        tries->count--;
+    } else if (end != HM_BALANCE_ANSWERED) {
+        add_failures(balance, target, tries, 1, end == HM_BALANCE_REFUSED, now);
+        struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
+        if (end == HM_BALANCE_REFUSED && service->lost_at == 0) {
+            service->lost_at = now;
+        }
+    } else {
+        hm_balance_answered(balance, tries, now);
+    }
+    tries->probing = false;
+}
+
+void hm_balance_lost(struct hm_balance_known *known, uint64_t hash, hm_ms now)
+{
+    struct hm_balance_service *service = hm_known_service(known, hash, true);
+    service->lost_at = service->mark.used_at = now;
+}
+
+void hm_balance_changed(struct hm_balance_known *known, uint64_t hash,
+                        const struct hm_route *before, const struct hm_route *after, hm_ms now)
+{
+    bool had = before->counts[HM_TABLE_PASSING], has = after->counts[HM_TABLE_PASSING];
+    struct hm_balance_service *service = has && !had ? hm_known_service(known, hash, false) : NULL;
+    if (had && !has) {
+        hm_balance_lost(known, hash, now);
+    } else if (service) {
+        service->lost_at = 0;
+        service->mark.used_at = now;
+    }
+    for (uint32_t i = 0; i < after->counts[HM_TABLE_PASSING]; i++) {
+        struct hm_table_endpoint endpoint, old;
+        struct hm_balance_failures *failures = hm_route_endpoint(after, i, &endpoint)
+                                                   ? hm_known_failures(known, &endpoint.addr, false)
+                                                   : NULL;
+        if (failures && !(hm_route_find(before, &endpoint.addr, &old) &&
+                          old.state == HM_TABLE_PASSING && old.unseen <= endpoint.unseen)) {
+            failures->count = 0;
+            failures->back_at = now;
+        }
+    }
+}

@@ -1,0 +1,241 @@
+#include "ngx_hivemind/routing/request_path.h"
+
+#include "core/wire/tags.h"
+
+#include <ctype.h>
+#include <locale.h>
+#include <string.h>
+#include <strings.h>
+#include <wctype.h>
+
+/* In a decoded path, stands for every separator that only some backends recognize. */
+#define AMBIGUOUS_SEPARATOR '\\'
+#define SCRIPT_SUFFIX       ".php"
+
+/* ---- characters ---- */
+
+static int parse_hex_digit(uint8_t digit)
+{
+    return digit <= '9' ? digit - '0' : (digit | 0x20) - 'a' + 10;
+}
+
+/* Returns the byte that the three characters at `text` encode as %XX, or -1. */
+static int parse_escape(const uint8_t *text)
+{
+    if (text[0] != '%' || !isxdigit(text[1]) || !isxdigit(text[2])) {
+        return -1;
+    }
+    return parse_hex_digit(text[1]) * 16 + parse_hex_digit(text[2]);
+}
+
+/* Reads the character at `*offset`, and advances the offset. Like a lenient backend, accepts
+ * overlong UTF-8, and reads other invalid bytes as Latin-1. */
+static inline uint32_t read_character(struct hm_bytes text, size_t *offset)
+{
+    uint8_t first = text.data[(*offset)++];
+    if (first < 0xc0) {
+        return first;
+    }
+    size_t continuation_count = first < 0xe0 ? 1 : first < 0xf0 ? 2 : 3;
+    uint32_t character = first & (0x3fu >> continuation_count);
+    for (size_t i = *offset; i < *offset + continuation_count; i++) {
+        if (i == text.size || (text.data[i] & 0xc0) != 0x80) {
+            return first;
+        }
+        character = character << 6 | (text.data[i] & 0x3fu);
+    }
+    *offset += continuation_count;
+    return character;
+}
+
+/* Without the locale C.UTF-8, only ASCII letters are folded. */
+static uint32_t fold_case(uint32_t character)
+{
+    static locale_t unicode;
+    static bool is_initialized;
+    if (character < 0x80) {
+        return character >= 'A' && character <= 'Z' ? character | 0x20 : character;
+    }
+    if (!is_initialized) {
+        is_initialized = true;
+        unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+    }
+    return unicode ? towlower_l(towupper_l(character, unicode), unicode) : character;
+}
+
+/* Includes the characters that the URL parsers of Python and Node.js trim. */
+static bool is_space(uint32_t character)
+{
+    return character == ' ' || character == 0x85 || character == 0xa0 || character == 0xfeff;
+}
+
+static bool is_separator(uint32_t character)
+{
+    return character == '/' || character == AMBIGUOUS_SEPARATOR;
+}
+
+static bool begins_parameters(uint32_t character)
+{
+    return character == ';' || character == '?' || character == '#' || character == '\0';
+}
+
+/* ---- parsing ---- */
+
+/* Decodes until no %XX sequence remains, and removes control characters except NUL. */
+static struct hm_bytes decode_path(struct hm_bytes text, uint8_t *buffer)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        int byte;
+        buffer[size++] = text.data[i];
+        while (size >= 3 && (byte = parse_escape(buffer + size - 3)) >= 0) {
+            size -= 2;
+            buffer[size - 1] = byte == '/' ? AMBIGUOUS_SEPARATOR : (uint8_t)byte;
+        }
+        if (buffer[size - 1] < ' ' && buffer[size - 1] != '\0') {
+            size--;
+        }
+    }
+    return (struct hm_bytes){buffer, size};
+}
+
+struct segment {
+    struct hm_bytes name; /* without parameters, surrounding spaces and trailing dots */
+    size_t dot_count;     /* the dots before the parameters */
+    bool has_parameters;
+    bool has_ambiguous_end; /* the separator after the segment is not a literal slash */
+};
+
+/* Reads the segment at `*offset`, and advances the offset past the next separator. */
+static struct segment read_segment(struct hm_bytes decoded, size_t *offset)
+{
+    struct segment segment = {.name.data = decoded.data + *offset};
+    while (*offset < decoded.size) {
+        const uint8_t *start = decoded.data + *offset;
+        uint32_t character = read_character(decoded, offset);
+        const uint8_t *end = decoded.data + *offset;
+        if (is_separator(character)) {
+            segment.has_ambiguous_end = *start != '/';
+            break;
+        }
+        if (segment.has_parameters || begins_parameters(character)) {
+            segment.has_parameters = true;
+        } else if (character == '.') {
+            segment.dot_count++;
+        } else if (!is_space(character)) {
+            segment.name.size = (size_t)(end - segment.name.data);
+        } else if (start == segment.name.data) {
+            segment.name.data = end;
+        }
+    }
+    return segment;
+}
+
+struct hm_request_path hm_request_path_parse(struct hm_bytes text, uint8_t *buffer)
+{
+    struct hm_bytes decoded = decode_path(text, buffer);
+    struct hm_request_path path = {.original = text,
+                                   .segments.data = buffer,
+                                   .may_have_host = decoded.size >= 2 && is_separator(buffer[1])};
+    for (size_t offset = 0; offset < decoded.size;) {
+        struct segment segment = read_segment(decoded, &offset);
+        bool may_be_host = path.may_have_host && path.segments.size == 0 && segment.name.size;
+        if (segment.name.size == 0) {
+            path.has_dot_segment |= segment.dot_count == 1 || segment.dot_count == 2;
+        } else if (!path.is_incomplete) {
+            /* Overwrites only the part of `decoded` that has been read. */
+            memmove(buffer + path.segments.size, segment.name.data, segment.name.size);
+            path.segments.size += segment.name.size;
+            buffer[path.segments.size++] = '/';
+        }
+        /* "/a;x%2Fb/c" is "/a/c" if parameters are removed first, and otherwise "/a/b/c". */
+        path.is_incomplete |= segment.has_ambiguous_end && (segment.has_parameters || may_be_host);
+    }
+    return path;
+}
+
+/* ---- matching ---- */
+
+/* Removes and returns the first segment. `segments` must not be empty. */
+static struct hm_bytes pop_segment(struct hm_bytes *segments)
+{
+    const uint8_t *slash = memchr(segments->data, '/', segments->size);
+    struct hm_bytes name = {segments->data, (size_t)(slash - segments->data)};
+    *segments = (struct hm_bytes){slash + 1, segments->size - name.size - 1};
+    return name;
+}
+
+static bool equals_ignoring_case(struct hm_bytes a, struct hm_bytes b)
+{
+    size_t offset_a = 0, offset_b = 0;
+    while (offset_a < a.size && offset_b < b.size) {
+        if (fold_case(read_character(a, &offset_a)) != fold_case(read_character(b, &offset_b))) {
+            return false;
+        }
+    }
+    return offset_a == a.size && offset_b == b.size;
+}
+
+static bool is_script_name(struct hm_bytes name)
+{
+    size_t size = strlen(SCRIPT_SUFFIX);
+    return name.size > size &&
+           strncasecmp((const char *)name.data + name.size - size, SCRIPT_SUFFIX, size) == 0;
+}
+
+static bool match_segments(struct hm_bytes segments, bool is_incomplete, struct hm_bytes prefix)
+{
+    bool has_skipped_script = false;
+    while (prefix.size && segments.size) {
+        struct hm_bytes name = pop_segment(&segments), prefix_rest = prefix;
+        if (equals_ignoring_case(name, pop_segment(&prefix_rest))) {
+            prefix = prefix_rest;
+        } else if (!has_skipped_script && is_script_name(name)) {
+            has_skipped_script = true;
+        } else {
+            return false;
+        }
+    }
+    return prefix.size == 0 || is_incomplete;
+}
+
+bool hm_request_path_may_match(const struct hm_request_path *path, struct hm_bytes prefix)
+{
+    uint8_t buffer[HM_TAG_BYTES_MAX + 1];
+    if (prefix.size >= sizeof buffer) {
+        return true; /* no valid route is this long; fail closed */
+    }
+    struct hm_bytes prefix_segments = hm_request_path_parse(prefix, buffer).segments;
+    struct hm_bytes segments = path->segments;
+    if (match_segments(segments, path->is_incomplete, prefix_segments)) {
+        return true;
+    }
+    if (!path->may_have_host || segments.size == 0) {
+        return false;
+    }
+    (void)pop_segment(&segments);
+    return match_segments(segments, path->is_incomplete, prefix_segments);
+}
+
+static bool needs_escape(uint8_t byte)
+{
+    return byte >= 0x80 || strchr("\"<>^`{|}", byte) != NULL;
+}
+
+bool hm_request_path_must_match(const struct hm_request_path *path, struct hm_bytes prefix)
+{
+    struct hm_bytes text = path->original;
+    size_t offset = 0;
+    for (size_t i = 0; i < prefix.size; i++) {
+        uint8_t byte = prefix.data[i];
+        if (offset < text.size && text.data[offset] == byte) {
+            offset++;
+        } else if (offset + 3 <= text.size && parse_escape(text.data + offset) == byte &&
+                   needs_escape(byte)) {
+            offset += 3;
+        } else {
+            return false;
+        }
+    }
+    return offset == text.size || text.data[offset] == '/';
+}

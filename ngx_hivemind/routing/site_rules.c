@@ -1,0 +1,252 @@
+#include "ngx_hivemind/routing/site_rules.h"
+
+#include "core/base/memory.h"
+#include "core/base/words.h"
+#include "core/conf/networks.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define REDIRECT "\n" HM_REDIRECT_TAG
+#define ONLY     HM_RULE_ALLOWLIST
+#define ROUTE    "\n" HM_PATH_ROUTE_TAG
+#define HISTORY  "\nhistory="
+/* Reserves space for an empty list and the other lines. */
+#define LISTS_BYTES_MAX (HM_SITE_LISTS_BYTES - 512)
+
+static bool has_line(struct hm_buf *text, struct hm_buf *line)
+{
+    const char *at = hm_buf_text(text);
+    while ((at = strstr(at, hm_buf_text(line))) && at[line->size] && at[line->size] != '\n') {
+        at++;
+    }
+    return at;
+}
+
+/* A list that is invalid or does not fit is replaced with an empty list, which denies all
+ * clients. */
+void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list)
+{
+    HM_LOCAL(hm_buf, line);
+    hm_buf_printf(&line, ONLY "%.*s", HM_TEXT(list));
+    list = hm_bytes_of_text(hm_buf_text(&line) + strlen(ONLY));
+    bool is_valid = hm_networks_find(list, NULL) != HM_LISTED_INVALID;
+    if (!is_valid || (!has_line(text, &line) && text->size + line.size > LISTS_BYTES_MAX)) {
+        line.size = strlen(ONLY);
+    }
+    hm_buf_append(text, line.data, has_line(text, &line) ? 0 : line.size);
+}
+
+void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules)
+{
+    char copy[HM_SITE_RULES_BYTES];
+    for (const char *at = hm_text_copy(rules, copy, sizeof copy) ? copy : ONLY;
+         (at = strstr(at, ONLY));) {
+        at += strlen(ONLY);
+        hm_rules_add_networks(text, (struct hm_bytes){(const uint8_t *)at, strcspn(at, "\n")});
+    }
+}
+
+void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance,
+                        bool gets_requests)
+{
+    const struct hm_domain *first = instance->vhosts;
+    const struct hm_domain *claim =
+        HM_FIND(first, instance->vhosts_count, one, hm_bytes_equal(one->name, draft->site));
+    if (instance == draft->last) {
+        return;
+    }
+    draft->last = instance;
+    HM_LOCAL(hm_buf, list);
+    enum hm_audience audience = hm_tags_only(instance->tags, instance->tags_count, &list);
+    if ((claim || (draft->site.size == 0 && instance->vhosts_count)) && audience == HM_FOR_LISTED) {
+        hm_rules_add_networks(&draft->text, hm_buf_view(&list));
+    }
+    if (draft->site.size == 0) {
+        hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_SERVICE, instance);
+    }
+    if (claim == NULL) {
+        return;
+    }
+    hm_site_settings_merge(&draft->settings, HM_SETTINGS_OF_VHOST, instance);
+    draft->is_claimed = true;
+    draft->has_audience = draft->has_audience || audience != HM_FOR_UNSAID;
+    draft->is_opened = draft->is_opened || audience == HM_FOR_ANYBODY;
+    if (claim == first || !hm_tags_redirect(instance->tags, instance->tags_count, draft->site) ||
+        !hm_name_is_domain(first->name)) {
+        draft->is_served = true;
+    } else if (draft->target.size == 0 || (gets_requests && !draft->target_works)) {
+        draft->target = first->name;
+        draft->target_works = gets_requests;
+    }
+}
+
+struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history)
+{
+    char text[HM_SITE_RULES_BYTES];
+    const char *line = hm_text_copy(rules, text, sizeof text) ? strstr(text, HISTORY) : NULL;
+    uint64_t then = line ? strtoull(line + strlen(HISTORY), NULL, 10) : *history;
+    if (then == *history || strstr(text, ONLY) != text) {
+        return (struct hm_bytes){0};
+    }
+    *history = then;
+    return (struct hm_bytes){rules.data + strlen(ONLY), strcspn(text + strlen(ONLY), "\n")};
+}
+
+struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
+{
+    if (draft->site.size && draft->text.size) {
+        hm_buf_printf(&draft->text, HISTORY "%llu", (unsigned long long)draft->history);
+    }
+    HM_EACH(draft->settings.items, draft->settings.count, setting) {
+        hm_buf_printf(&draft->text, "\n%s", setting->tag);
+    }
+    if (draft->target.size && !draft->is_served) {
+        hm_buf_printf(&draft->text, REDIRECT "%.*s", HM_TEXT(draft->target));
+    }
+    return hm_buf_view(&draft->text);
+}
+
+void hm_rules_draft_fini(struct hm_rules_draft *draft)
+{
+    hm_site_settings_fini(&draft->settings);
+    hm_buf_fini(&draft->text);
+}
+
+const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
+                                   struct hm_bytes name, struct hm_site *site)
+{
+    uint64_t generation = hm_table_details(table).generation; /* must be read before the table */
+    if (name.size && site->generation == generation && site->kind == kind &&
+        site->name_size == name.size && memcmp(site->name, name.data, name.size) == 0) {
+        return site;
+    }
+    struct hm_table_reading reading;
+    site->status = HM_BUSY;
+    for (int i = 0;
+         i < HM_TABLE_ATTEMPTS && site->status == HM_BUSY && hm_table_begin(table, &reading); i++) {
+        struct hm_route route;
+        bool there = hm_table_find_domain(&reading, kind, name, &route);
+        if (there) {
+            site->service = hm_route_service(&route);
+            site->number = hm_route_site(hm_route_name(&route));
+            (void)hm_text_copy(hm_route_rules(&route), site->rules, sizeof site->rules);
+        }
+        site->status = !hm_table_end(&reading) ? HM_BUSY : there ? HM_OK : HM_NOT_FOUND;
+    }
+    if (site->status != HM_OK) {
+        site->service = (struct hm_name){0};
+        site->number = 0;
+        site->rules[0] = '\0';
+    }
+    site->has_routes = site->rules[0] && strstr(site->rules, ROUTE);
+    site->kind = kind;
+    site->generation = generation;
+    site->name_size = site->status != HM_BUSY && name.size <= sizeof site->name ? name.size : 0;
+    if (site->name_size) {
+        memcpy(site->name, name.data, name.size);
+    }
+    return site;
+}
+
+bool hm_site_is_closed(const struct hm_site *site)
+{
+    return site->status == HM_BUSY || strstr(site->rules, ONLY);
+}
+
+bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself)
+{
+    bool allows = site->status != HM_BUSY;
+    for (const char *at = site->rules; allows && (at = strstr(at, ONLY));) {
+        at += strlen(ONLY);
+        struct hm_bytes list = {(const uint8_t *)at, strcspn(at, "\n")};
+        allows = hm_networks_find(list, addr) >= (by_itself ? HM_LISTED_ITSELF : HM_LISTED_WITHIN);
+    }
+    return allows;
+}
+
+struct path_route {
+    struct hm_bytes prefix; /* not empty */
+    struct hm_bytes service;
+};
+
+/* Reads the next route at or after the offset `*cursor` of the rules, and advances the cursor. */
+static bool read_route(const struct hm_site *site, size_t *cursor, struct path_route *route)
+{
+    const char *line;
+    while ((line = strstr(site->rules + *cursor, ROUTE))) {
+        const char *start = line + strlen(ROUTE), *end = strchrnul(start, '\n');
+        const char *equals = memrchr(start, '=', (size_t)(end - start));
+        *cursor = (size_t)(end - site->rules);
+        if (equals && equals > start) {
+            route->prefix = (struct hm_bytes){(const uint8_t *)start, (size_t)(equals - start)};
+            route->service =
+                (struct hm_bytes){(const uint8_t *)equals + 1, (size_t)(end - equals - 1)};
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service)
+{
+    struct path_route route;
+    size_t longest = 0;
+    for (size_t cursor = 0; site->has_routes && read_route(site, &cursor, &route);) {
+        if (route.prefix.size > longest && hm_path_has_prefix(path, route.prefix) &&
+            hm_name_set(service, (const char *)route.service.data, route.service.size)) {
+            longest = route.prefix.size;
+        }
+    }
+    return longest && !hm_name_equal_nocase(service, &site->service);
+}
+
+/* Returns true if every backend finds the path in a route that is nested in `prefix`. */
+static bool is_in_nested_route(const struct hm_site *site, const struct hm_request_path *path,
+                               struct hm_bytes prefix)
+{
+    struct path_route route;
+    for (size_t cursor = 0; read_route(site, &cursor, &route);) {
+        if (route.prefix.size > prefix.size && hm_path_has_prefix(route.prefix, prefix) &&
+            hm_request_path_must_match(path, route.prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,
+                                 size_t *cursor, struct hm_name *service)
+{
+    struct path_route route;
+    while (read_route(site, cursor, &route)) {
+        if (hm_request_path_may_match(path, route.prefix) &&
+            !is_in_nested_route(site, path, route.prefix) &&
+            hm_name_set(service, (const char *)route.service.data, route.service.size) &&
+            !hm_name_equal_nocase(service, &site->service)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name)
+{
+    for (const char *at = service->rules; *at && (at = strchr(at, '\n'));) {
+        at++;
+        if (strncmp(at, name, strlen(name)) == 0) {
+            return (struct hm_bytes){(const uint8_t *)at, strcspn(at, "\n")};
+        }
+    }
+    return (struct hm_bytes){0};
+}
+
+struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,
+                               struct hm_site *other)
+{
+    const char *rule = strstr(site->rules, REDIRECT); /* a redirect is always the last rule */
+    struct hm_bytes target = hm_bytes_of_text(rule ? rule + strlen(REDIRECT) : "");
+    bool leads = rule && hm_site_find(table, HM_ROUTE_VHOST, target, other)->status == HM_OK &&
+                 hm_name_equal(&other->service, &site->service) && !strstr(other->rules, REDIRECT);
+    return leads ? target : (struct hm_bytes){0};
+}

@@ -1,0 +1,101 @@
+/* Site rules (allowlists and redirects), derived from instance tags (core/wire/tags.h). A route
+ * stores them as text, each preceded by a newline: "\nonly=private\nredirect=shop.example". A
+ * client must match every only= line. A service's route has the only= lines of all its sites,
+ * because an upstream with service= cannot tell which site a request is for. An internal-only
+ * site also has a line "history=N", which detects that the records were since recovered or
+ * restored.
+ *
+ * The site settings in effect (core/wire/site_settings.h) follow as further lines, each of which is
+ * a tag: path routes for a site, and sticky and backend-https for a service. */
+#pragma once
+
+#include "core/wire/site_settings.h"
+#include "ngx_hivemind/routing/request_path.h"
+#include "ngx_hivemind/routing/table.h"
+
+/* Begins a line with an allowlist. This is part of the saved table's format, and so differs from
+ * the tag: under another name, the allowlists in a table of release 0.7 would be ignored. */
+#define HM_RULE_ALLOWLIST "\nonly="
+
+/* ---- the node ---- */
+
+/* Accumulates one site's rules from the instances of a service. Zero-initialize and set `site`. */
+struct hm_rules_draft {
+    const struct hm_service *last; /* the last service added, to skip its other addresses */
+    struct hm_bytes site;   /* the site that the rules are for; empty: all sites of the service */
+    bool is_claimed;        /* an instance claims the site */
+    bool has_audience;      /* a claiming instance has an allow= tag */
+    bool is_opened;         /* one of the allow= tags is allow=any */
+    bool is_served;         /* an instance serves the site directly, so it is not redirected */
+    struct hm_bytes target; /* redirect target of the first redirecting instance; borrowed */
+    bool target_works;      /* the instance of `target` receives requests, so it takes precedence */
+    uint64_t history;       /* hash of the history of the records, which changes at a recovery */
+    struct hm_site_settings settings;
+    struct hm_buf text;
+};
+
+void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance,
+                        bool gets_requests);
+/* Adds an only= line to `text`, unless it already has that line. */
+void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list);
+/* Adds each only= line of `rules` to `text`, skipping duplicates. */
+void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules);
+/* Returns the first allowlist in `rules` if the rules predate a recovery, in which the cluster
+ * may have lost it; otherwise `data` is NULL. Pass the current history hash in `*history`; if a
+ * list is returned, it is replaced with the rules' hash. */
+struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history);
+/* Completes the text after the last instance. The result points into the draft. */
+struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);
+void hm_rules_draft_fini(struct hm_rules_draft *draft);
+
+/* ---- workers ---- */
+
+/* The space for the allowlists, the history and the redirect, and for all rules. */
+#define HM_SITE_LISTS_BYTES 4096u
+#define HM_SITE_RULES_BYTES (HM_SITE_LISTS_BYTES + HM_SITE_SETTINGS_MAX * (1 + HM_TAG_BYTES_MAX))
+
+/* A cached copy of the table entry for a name. Zero-initialize before the first lookup. */
+struct hm_site {
+    /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The next four
+     * fields are empty then. */
+    enum hm_status status;
+    struct hm_name service;
+    uint32_t number; /* the site's id from hm_route_site */
+    bool has_routes; /* `rules` has a path route */
+    char rules[HM_SITE_RULES_BYTES];
+    /* The cache key. */
+    enum hm_route_kind kind;
+    uint64_t generation;
+    size_t name_size;
+    uint8_t name[HM_TABLE_VHOST_MAX];
+};
+
+/* Looks up a name like hm_table_find_domain, unless `site` already has the result for the
+ * current table generation. All phases of a request thus share one lookup. Returns `site`. */
+const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
+                                   struct hm_bytes name, struct hm_site *site);
+
+/* Returns true if the site has an allowlist. */
+bool hm_site_is_closed(const struct hm_site *site);
+/* Returns true if every allowlist of the site contains `addr`. With `by_itself`, the address
+ * must be listed individually, not as part of a network. */
+bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself);
+
+/* Returns true if a route of the site sends `path`, a normalized URI, to another service, and sets
+ * `service`. The route with the longest prefix applies. */
+bool hm_site_route_path(const struct hm_site *site, struct hm_bytes path, struct hm_name *service);
+/* Iterates over the other services whose allowlists apply to `path`: the targets of all routes that
+ * are the longest match in some backend's interpretation. Set `*cursor` to 0 before the first call.
+ * Sets `service`, or returns false after the last route. `path` must not have a dot segment. */
+bool hm_site_next_possible_route(const struct hm_site *site, const struct hm_request_path *path,
+                                 size_t *cursor, struct hm_name *service);
+/* Returns a service's setting with the name HM_STICKY_TAG or HM_BACKEND_HTTPS_TAG, as a tag that
+ * points into `service`. The result is empty if the service does not have the setting. */
+struct hm_bytes hm_site_setting(const struct hm_site *service, const char *name);
+
+/* Returns the redirect target, which points into `site`, or empty. The target must be a directly
+ * served site of the same service, which prevents open redirects and loops. Workers check this,
+ * not the node, because the target can change independently. `other` is the cache for that
+ * lookup. */
+struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,
+                               struct hm_site *other);

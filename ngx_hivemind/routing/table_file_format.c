@@ -1,0 +1,261 @@
+#include "ngx_hivemind/routing/table_file_format.h"
+
+#include "core/base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The file begins with 8 bytes of magic and the size of the copy (64 bits). */
+#define MAGIC        "hmtable2"
+#define MAGIC_FAMILY "hmtable"
+#define HEADER_BYTES 16u
+
+/* The file is rewritten when the changes are larger than the table and this. */
+#define CHANGES_BYTES_MIN (1u << 20)
+#define CHUNK_BYTES       (1u << 18)
+#define CHUNK_BYTES_MAX   (1u << 28) /* maximum size of one read, and thus of one route */
+
+static enum hm_status status_of_errno(void)
+{
+    switch (errno) {
+    case ENOENT:
+        return HM_NOT_FOUND;
+    case EACCES:
+    case EPERM:
+    case EROFS:
+    case ELOOP:
+        return HM_DENIED;
+    case ENOSPC:
+    case EDQUOT:
+        return HM_NO_SPACE;
+    default:
+        return HM_IO;
+    }
+}
+
+/* ---- reading ---- */
+
+static void stop_reading(struct hm_table_file *file)
+{
+    if (file->reading) {
+        close(file->read_fd);
+    }
+    file->reading = false;
+}
+
+/* Reads the next bytes of the file, at most `most`. */
+static enum hm_status read_next(struct hm_table_file *file, size_t most, struct hm_buf *out)
+{
+    struct stat about;
+    hm_buf_clear(out);
+    if (fstat(file->read_fd, &about) != 0) {
+        return status_of_errno();
+    }
+    if (!S_ISREG(about.st_mode)) {
+        return HM_DAMAGED;
+    }
+    uint64_t size = (uint64_t)about.st_size;
+    uint64_t left = size > file->read_bytes ? size - file->read_bytes : 0;
+    size_t room = left < most ? (size_t)left : most;
+    ssize_t got = 1;
+    while (room > 0 && got > 0) {
+        size_t had = out->size;
+        got = pread(file->read_fd, hm_buf_extend(out, room), room, (off_t)(file->read_bytes + had));
+        out->size = had + (got > 0 ? (size_t)got : 0);
+        room -= got > 0 ? (size_t)got : 0;
+    }
+    return got < 0 ? status_of_errno() : HM_OK;
+}
+
+/* Applies routes to the table, up to the first incomplete or corrupt route. Returns the number
+ * of bytes consumed. */
+static size_t load_routes(struct hm_bytes bytes, struct hm_writer *writer)
+{
+    size_t at = 0;
+    struct hm_route route;
+    struct hm_route_key key;
+    while (hm_route_open(&route, (struct hm_bytes){bytes.data + at, bytes.size - at}) &&
+           hm_route_is_sound(&route) && hm_route_key_set(&key, route.kind, hm_route_name(&route))) {
+        if (route.gone) {
+            hm_writer_remove(writer, &key);
+        } else if (hm_writer_put(writer, (struct hm_bytes){route.data, route.size}) != HM_OK) {
+            break;
+        }
+        at += route.size;
+    }
+    return at;
+}
+
+static enum hm_status load_header(struct hm_table_file *file)
+{
+    HM_LOCAL(hm_buf, header);
+    enum hm_status status = read_next(file, HEADER_BYTES, &header);
+    if (status == HM_OK && (header.size < HEADER_BYTES ||
+                            memcmp(header.data, MAGIC_FAMILY, sizeof MAGIC_FAMILY - 1))) {
+        status = HM_DAMAGED;
+    } else if (status == HM_OK && memcmp(header.data, MAGIC, 8) != 0) {
+        status = HM_STALE;
+    } else if (status == HM_OK) {
+        memcpy(&file->whole_bytes, header.data + 8, sizeof file->whole_bytes);
+        file->read_bytes = HEADER_BYTES;
+    }
+    return status;
+}
+
+static enum hm_status read_on(struct hm_table_file *file, struct hm_writer *writer)
+{
+    HM_LOCAL(hm_buf, chunk);
+    enum hm_status status = file->read_bytes == 0 ? load_header(file) : HM_OK;
+    size_t most = CHUNK_BYTES;
+    while (status == HM_OK && file->read_bytes > 0) {
+        status = read_next(file, most, &chunk);
+        size_t used = status == HM_OK && chunk.size ? load_routes(hm_buf_view(&chunk), writer) : 0;
+        file->read_bytes += used;
+        if (used == 0 && chunk.size == most && most < CHUNK_BYTES_MAX) {
+            most *= 2; /* the next route is larger than the chunk */
+        } else if (used == 0) {
+            status = status == HM_OK && chunk.size > 0 ? HM_DAMAGED : status;
+            break;
+        }
+    }
+    if (file->read_bytes > 0 && file->read_bytes - HEADER_BYTES >= file->whole_bytes) {
+        hm_writer_whole(writer);
+    }
+    return status;
+}
+
+enum hm_status hm_table_file_read(struct hm_table_file *file, struct hm_writer *writer)
+{
+    struct stat own, now;
+    enum hm_status status = file->reading ? read_on(file, writer) : HM_OK;
+    /* Read the old file to its end before opening the new one: only the old file has the latest
+     * removals. */
+    if (file->reading && (stat(file->path, &now) != 0 ||
+                          (fstat(file->read_fd, &own) == 0 && own.st_ino == now.st_ino))) {
+        return status;
+    }
+    stop_reading(file);
+    file->read_fd = open(file->path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (file->read_fd < 0) {
+        return status_of_errno();
+    }
+    file->reading = true;
+    file->read_bytes = 0;
+    return read_on(file, writer);
+}
+
+/* ---- writing ---- */
+
+static void stop_writing(struct hm_table_file *file)
+{
+    if (file->writing) {
+        close(file->write_fd);
+    }
+    file->writing = false;
+}
+
+static enum hm_status write_out(int fd, struct hm_buf *buf)
+{
+    for (size_t done = 0; done < buf->size;) {
+        ssize_t written = write(fd, buf->data + done, buf->size - done);
+        if (written < 0 && errno != EINTR) {
+            return status_of_errno();
+        }
+        done += written > 0 ? (size_t)written : 0;
+    }
+    hm_buf_clear(buf);
+    return HM_OK;
+}
+
+static void copy_table(struct hm_table_file *file, const struct hm_table *table)
+{
+    struct hm_table_reading reading;
+    struct hm_route route;
+    uint64_t cursor = 0;
+    bool begun = hm_table_begin(table, &reading);
+    hm_buf_clear(&file->whole); /* the last write may have failed before it consumed `whole` */
+    hm_buf_append(&file->whole, MAGIC, 8);
+    hm_put_u64(&file->whole, 0);
+    while (begun && hm_table_next(&reading, &cursor, &route)) {
+        hm_buf_append(&file->whole, route.data, route.size);
+    }
+    file->bytes = file->whole_bytes = file->whole.size - HEADER_BYTES;
+    memcpy(file->whole.data + 8, &file->whole_bytes, sizeof file->whole_bytes);
+}
+
+/* Writes the whole table to a new file, which then replaces the old one by rename. */
+static enum hm_status rewrite_file(struct hm_table_file *file)
+{
+    char beside[PATH_MAX];
+    if (snprintf(beside, sizeof beside, "%s.new", file->path) >= (int)sizeof beside) {
+        errno = ENAMETOOLONG;
+        return HM_IO;
+    }
+    if (unlink(beside) != 0 && errno != ENOENT) {
+        return status_of_errno();
+    }
+    int fd = open(beside, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0) {
+        return status_of_errno();
+    }
+    enum hm_status status = write_out(fd, &file->whole);
+    /* Without a sync, a power failure could persist the rename but not the data. */
+    if (status == HM_OK && fdatasync(fd) != 0) {
+        status = status_of_errno();
+    }
+    if (status == HM_OK && rename(beside, file->path) != 0) {
+        status = status_of_errno();
+    }
+    if (status != HM_OK) {
+        int error = errno;
+        close(fd);
+        unlink(beside);
+        errno = error;
+        return status;
+    }
+    file->write_fd = fd;
+    file->writing = true;
+    return HM_OK;
+}
+
+void hm_table_file_collect(struct hm_table_file *file, struct hm_writer *writer)
+{
+    hm_buf_set(&file->changes, hm_buf_view(&writer->changes));
+    hm_buf_reuse(&writer->changes, CHUNK_BYTES);
+    file->bytes += file->changes.size;
+    if (!file->writing || file->bytes > 2 * file->whole_bytes + CHANGES_BYTES_MIN) {
+        copy_table(file, writer->table);
+    }
+}
+
+enum hm_status hm_table_file_write(struct hm_table_file *file)
+{
+    /* The latest changes go to the old file too, because a process that follows the file finds
+     * removals only there. */
+    enum hm_status status = file->writing ? write_out(file->write_fd, &file->changes) : HM_OK;
+    if (status == HM_OK && file->whole.size) {
+        stop_writing(file);
+        status = rewrite_file(file);
+    }
+    int error = errno;
+    if (status != HM_OK) {
+        stop_writing(file);
+    }
+    hm_buf_reuse(&file->changes, CHUNK_BYTES);
+    hm_buf_reuse(&file->whole, 0);
+    errno = error;
+    return status;
+}
+
+void hm_table_file_close(struct hm_table_file *file)
+{
+    stop_reading(file);
+    stop_writing(file);
+    hm_buf_fini(&file->changes);
+    hm_buf_fini(&file->whole);
+}

@@ -1,0 +1,37 @@
+/* The file that persists the routing table across restarts and upgrades: a snapshot of all
+ * routes, followed by a journal of changes. The last entry for a key wins. The file is rewritten
+ * when the journal outgrows the table. */
+#pragma once
+
+#include "ngx_hivemind/routing/table_writer.h"
+
+/* Zero-initialize and set `path`. */
+struct hm_table_file {
+    const char *path; /* path of the file; not owned */
+    /* For reading: how far it was read. Another process may append to the file. */
+    bool reading;
+    int read_fd;
+    uint64_t read_bytes;
+    /* For writing. */
+    bool writing;
+    int write_fd;
+    uint64_t whole_bytes; /* size of the snapshot at the start of the file */
+    uint64_t bytes;
+    struct hm_buf changes; /* data for the next write to append */
+    struct hm_buf whole;   /* content of the replacement file; empty: no rewrite */
+};
+
+/* Applies to the table what was written since the last call: the whole file at first, later what
+ * another process has added. HM_NOT_FOUND: there is no file. HM_DAMAGED: the rest of the file is
+ * invalid. HM_STALE: a newer release wrote it. HM_DENIED, HM_IO: with errno. */
+HM_MUST_USE enum hm_status hm_table_file_read(struct hm_table_file *file, struct hm_writer *writer);
+
+/* Collects the pending changes for the next write, or the whole table for the first write. */
+void hm_table_file_collect(struct hm_table_file *file, struct hm_writer *writer);
+
+/* Writes the collected data. May run on another thread, because the disk may be slow. A failure
+ * (HM_DENIED, HM_NO_SPACE, HM_IO, with errno) leaves an older but valid file, and the next call
+ * rewrites the whole table. */
+HM_MUST_USE enum hm_status hm_table_file_write(struct hm_table_file *file);
+
+void hm_table_file_close(struct hm_table_file *file);

@@ -1,0 +1,135 @@
+#include "ngx_hivemind/routing/table_json.h"
+
+#include "core/base/utf8.h"
+
+#include <inttypes.h>
+
+static void put_endpoint(struct hm_buf *out, const struct hm_table_endpoint *endpoint)
+{
+    hm_buf_printf(out, "{\"address\":\"%s\",\"host\":", HM_ADDR_TEXT(&endpoint->addr));
+    hm_utf8_put_json(out, endpoint->host.text, endpoint->host.size);
+    hm_buf_printf(out, ",\"weight\":%" PRIu32 ",\"state\":\"%s\"", endpoint->weight,
+                  hm_table_state_name(endpoint->state));
+}
+
+static bool put_service(struct hm_buf *out, const struct hm_route *route)
+{
+    for (unsigned state = 0; state < HM_TABLE_STATES; state++) {
+        hm_buf_printf(out, ",\"%s\":%" PRIu32, hm_table_state_name((enum hm_table_state)state),
+                      route->counts[state]);
+    }
+    hm_buf_append_text(out, ",\"endpoints\":[");
+    for (uint32_t i = 0; i < route->endpoint_count; i++) {
+        struct hm_table_endpoint endpoint;
+        if (!hm_route_endpoint(route, i, &endpoint)) {
+            return false;
+        }
+        hm_buf_append_text(out, i ? "," : "");
+        put_endpoint(out, &endpoint);
+        hm_buf_append_text(out, "}");
+    }
+    hm_buf_append_text(out, "]");
+    return true;
+}
+
+static bool put_route(struct hm_buf *out, const struct hm_route *route, bool first)
+{
+    struct hm_bytes name = hm_route_name(route);
+    bool whole = true;
+    hm_buf_append_text(out, first ? "{\"name\":" : ",{\"name\":");
+    hm_utf8_put_json(out, name.data, name.size);
+    if (route->kind == HM_ROUTE_SERVICE) {
+        whole = put_service(out, route);
+    } else {
+        struct hm_name service = hm_route_service(route);
+        hm_buf_append_text(out, ",\"service\":");
+        hm_utf8_put_json(out, service.text, service.size);
+    }
+    hm_buf_append_text(out, "}");
+    return whole;
+}
+
+/* Appends all routes of one kind. Each route is read separately, since a large table changes all
+ * the time. */
+static enum hm_status put_kind(struct hm_buf *out, const struct hm_table *table,
+                               enum hm_route_kind kind)
+{
+    struct hm_table_reading reading;
+    uint64_t cursor = 0, next = 0;
+    size_t start = out->size;
+    for (int attempts = 0; attempts < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading);) {
+        struct hm_route route;
+        size_t size = out->size;
+        next = cursor;
+        bool found = hm_table_next(&reading, &next, &route);
+        bool whole = !found || route.kind != kind || put_route(out, &route, size == start);
+        if (!hm_table_end(&reading) || !whole) {
+            out->size = size;
+            attempts++;
+            continue;
+        }
+        if (!found) {
+            return HM_OK;
+        }
+        cursor = next;
+        attempts = 0;
+    }
+    return HM_BUSY;
+}
+
+enum hm_status hm_table_json(const struct hm_table *table, struct hm_buf *out)
+{
+    size_t size = out->size;
+    struct hm_table_details details = hm_table_details(table);
+    hm_buf_printf(out,
+                  "{\"generation\":%" PRIu64 ",\"complete\":%s,\"bytes\":%" PRIu64
+                  ",\"bytes_max\":%zu,\"services\":[",
+                  details.generation, details.whole ? "true" : "false", details.bytes,
+                  table->map_bytes);
+    enum hm_status status = put_kind(out, table, HM_ROUTE_SERVICE);
+    if (status == HM_OK) {
+        hm_buf_append_text(out, "],\"vhosts\":[");
+        status = put_kind(out, table, HM_ROUTE_VHOST);
+    }
+    hm_buf_append_text(out, "]}\n");
+    if (status != HM_OK) {
+        out->size = size;
+    }
+    return status;
+}
+
+void hm_scores_json(const struct hm_score *scores, size_t count, struct hm_buf *out)
+{
+    static const char *const names[] = {"delay_ms", "response_ms", "distance_km", "errors"};
+    for (size_t i = 0; i < count; i++) {
+        hm_buf_append_text(out, i ? "," : "");
+        put_endpoint(out, &scores[i].endpoint);
+        for (size_t figure = 0; figure < HM_FIGURES; figure++) {
+            hm_buf_printf(out, ",\"%s\":%.4g", names[figure], scores[i].figures[figure]);
+        }
+        hm_buf_printf(out, ",\"requests\":%" PRIu32 ",\"score\":%.4g}", scores[i].busy,
+                      scores[i].score);
+    }
+}
+
+void hm_table_metrics(const struct hm_table *table, const struct hm_endpoint_counts *counts,
+                      struct hm_buf *out)
+{
+    static const struct hm_metric complete = {"hivemind_nginx_table_complete",
+                                              "1 when the routing table is complete",
+                                              HM_METRIC_GAUGE, 0};
+    static const struct hm_metric bytes = {"hivemind_nginx_table_bytes",
+                                           "Memory used by the routing table", HM_METRIC_GAUGE, 0};
+    static const struct hm_metric changes = {"hivemind_nginx_table_changes_total",
+                                             "Changes to the routing table", HM_METRIC_COUNTER, 0};
+    HM_LOCAL(hm_metrics, metrics);
+    struct hm_table_details details = hm_table_details(table);
+    hm_metrics_add(&metrics, &complete, NULL, 0, details.whole);
+    hm_metrics_add(&metrics, &bytes, NULL, 0, details.bytes);
+    hm_metrics_add(&metrics, &changes, NULL, 0, details.generation);
+    if (counts) {
+        hm_endpoint_counts_report(counts, &metrics);
+    }
+    struct hm_message reply = hm_metrics_reply(&metrics);
+    hm_metrics_text(&reply.metrics_reply, out);
+}

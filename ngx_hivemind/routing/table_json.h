@@ -1,0 +1,15 @@
+/* The routing table as JSON, and nginx's metrics. */
+#pragma once
+
+#include "ngx_hivemind/routing/router_scores.h"
+#include "ngx_hivemind/routing/table.h"
+
+/* Appends one JSON object. HM_BUSY: the table cannot be read, and `out` is unchanged. */
+HM_MUST_USE enum hm_status hm_table_json(const struct hm_table *table, struct hm_buf *out);
+
+/* Appends the figures and scores of instances, the elements of a list. */
+void hm_scores_json(const struct hm_score *scores, size_t count, struct hm_buf *out);
+
+/* Appends the metrics in Prometheus' text format. `counts` may be NULL. */
+void hm_table_metrics(const struct hm_table *table, const struct hm_endpoint_counts *counts,
+                      struct hm_buf *out);

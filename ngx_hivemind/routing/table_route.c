@@ -1,0 +1,402 @@
+#include "ngx_hivemind/routing/table_route.h"
+
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "core/base/memory.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* A route consists of 32-bit words in native byte order (neither memory nor file leave the
+ * machine), followed by text: its name, the service of a virtual host, its rules, and the hosts of
+ * the endpoints; of a certificate its text. Zeros fill the last word. */
+enum { WORD = 4 };
+
+enum route_word {
+    ROUTE_CHECKSUM, /* CRC-32C of everything after this word */
+    ROUTE_SIZE,     /* bytes of the whole route */
+    ROUTE_KIND,     /* kind, gone << 8, size of the name << 16, of the service << 24 */
+    ROUTE_COUNTS,
+    ROUTE_WEIGHTS = ROUTE_COUNTS + HM_TABLE_STATES,
+    ROUTE_WORDS = ROUTE_WEIGHTS + HM_TABLE_STATES
+};
+
+enum endpoint_word {
+    ENDPOINT_IP,       /* the IP address: four words in network byte order */
+    ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21,
+                          unseen << 22, sites << 23, state << 24 */
+    ENDPOINT_WEIGHT,   /* weight, failing << 16 */
+    ENDPOINT_BEFORE,
+    ENDPOINT_HOST, /* offset of the name within the route, followed by the optional location and the
+                      sites: size << 1 | is_split, then the ids */
+    ENDPOINT_HOST_SIZE,
+    ENDPOINT_WORDS
+};
+
+const char *hm_table_state_name(enum hm_table_state state)
+{
+    static const char *const names[] = {[HM_TABLE_PASSING] = "passing",
+                                        [HM_TABLE_SUSPECT] = "suspect",
+                                        [HM_TABLE_DRAINING] = "draining",
+                                        [HM_TABLE_STATES] = "unknown"};
+    return names[hm_min((uint32_t)state, HM_TABLE_STATES)];
+}
+
+bool hm_route_key_set(struct hm_route_key *key, enum hm_route_kind kind, struct hm_bytes name)
+{
+    size_t most = kind == HM_ROUTE_SERVICE ? HM_NAME_MAX : HM_TABLE_VHOST_MAX;
+    if (name.size == 0 || name.size > most) {
+        return false;
+    }
+    key->kind = kind;
+    key->size = (uint8_t)name.size;
+    for (size_t i = 0; i < name.size; i++) {
+        key->name[i] = (uint8_t)tolower(name.data[i]);
+    }
+    key->hash = hm_hash((uint64_t)kind, (struct hm_bytes){key->name, key->size});
+    return true;
+}
+
+uint32_t hm_route_site(struct hm_bytes vhost)
+{
+    struct hm_route_key key = {.hash = 0};
+    (void)!hm_route_key_set(&key, HM_ROUTE_VHOST, vhost);
+    return (uint32_t)key.hash | 1;
+}
+
+bool hm_endpoint_serves(const struct hm_table_endpoint *endpoint, uint32_t site)
+{
+    bool serves = site == 0 || endpoint->sites.size == 0;
+    for (size_t at = 0; !serves && at + sizeof site <= endpoint->sites.size; at += sizeof site) {
+        serves = memcmp(endpoint->sites.data + at, &site, sizeof site) == 0;
+    }
+    return serves;
+}
+
+/* ---- writing ---- */
+
+void hm_draft_add(struct hm_draft *draft, const struct hm_table_endpoint *endpoint)
+{
+    HM_ASSERT((unsigned)endpoint->state < HM_TABLE_STATES);
+    if (hm_addr_is_none(&endpoint->addr) || endpoint->addr.port == 0) {
+        return;
+    }
+    struct hm_table_endpoint fitted = *endpoint;
+    fitted.weight = hm_max(1, hm_min(fitted.weight, HM_TABLE_WEIGHT_MAX));
+    uint64_t hash = hm_hash_addr(&fitted.addr);
+    size_t cursor = 0;
+    uint32_t slot;
+    while ((slot = hm_index_next(&draft->by_addr, hash, &cursor)) != HM_INDEX_END) {
+        if (hm_addr_equal(&draft->endpoints[slot].addr, &fitted.addr)) {
+            draft->endpoints[slot] = fitted;
+            return;
+        }
+    }
+    hm_index_add(&draft->by_addr, hash, (uint32_t)draft->count);
+    HM_APPEND(draft->endpoints, draft->count) = fitted;
+}
+
+void hm_draft_fini(struct hm_draft *draft)
+{
+    hm_free(draft->endpoints);
+    hm_index_fini(&draft->by_addr);
+    *draft = (struct hm_draft){0};
+}
+
+/* A route that is being written: `start` is its offset in `out`. */
+struct pen {
+    struct hm_buf *out;
+    size_t start;
+};
+
+static uint32_t *words_at(const struct pen *pen, size_t word)
+{
+    return (uint32_t *)(void *)(pen->out->data + pen->start) + word;
+}
+
+static struct pen begin_words(struct hm_buf *out, size_t words)
+{
+    struct pen pen = {out, out->size};
+    HM_ASSERT(out->size % WORD == 0);
+    memset(hm_buf_extend(out, words * WORD), 0, words * WORD);
+    return pen;
+}
+
+static uint32_t put_text(const struct pen *pen, const void *text, size_t size)
+{
+    uint32_t offset = (uint32_t)(pen->out->size - pen->start);
+    hm_buf_append(pen->out, text, size);
+    return offset;
+}
+
+static void end_words(const struct pen *pen)
+{
+    while ((pen->out->size - pen->start) % WORD) {
+        hm_put_u8(pen->out, 0);
+    }
+    size_t size = pen->out->size - pen->start;
+    HM_ASSERT(size <= UINT32_MAX);
+    *words_at(pen, ROUTE_SIZE) = (uint32_t)size;
+    *words_at(pen, ROUTE_CHECKSUM) =
+        hm_crc32c(0, (struct hm_bytes){pen->out->data + pen->start + WORD, size - WORD});
+}
+
+static void put_endpoint(const struct pen *pen, size_t number,
+                         const struct hm_table_endpoint *endpoint, uint32_t before)
+{
+    uint32_t sites = (uint32_t)endpoint->sites.size << 1 | endpoint->is_split;
+    uint32_t host = put_text(pen, endpoint->host.text, endpoint->host.size);
+    put_text(pen, &endpoint->location, endpoint->is_located ? sizeof endpoint->location : 0);
+    put_text(pen, &sites, sites ? sizeof sites : 0);
+    put_text(pen, endpoint->sites.data, endpoint->sites.size);
+    uint32_t *words = words_at(pen, ROUTE_WORDS + number * ENDPOINT_WORDS);
+    memcpy(words + ENDPOINT_IP, endpoint->addr.ip, sizeof endpoint->addr.ip);
+    words[ENDPOINT_PORT] = endpoint->addr.port | (uint32_t)endpoint->addr.family << 16 |
+                           (uint32_t)endpoint->removed << 20 |
+                           (uint32_t)endpoint->is_located << 21 | (uint32_t)endpoint->unseen << 22 |
+                           (uint32_t)(sites != 0) << 23 | (uint32_t)endpoint->state << 24;
+    words[ENDPOINT_WEIGHT] = endpoint->weight | (uint32_t)endpoint->failing << 16;
+    words[ENDPOINT_BEFORE] = before;
+    words[ENDPOINT_HOST] = host;
+    words[ENDPOINT_HOST_SIZE] = endpoint->host.size;
+}
+
+static int compare_addrs(const struct hm_addr *a, const struct hm_addr *b)
+{
+    int ips = memcmp(a->ip, b->ip, sizeof a->ip);
+    return ips ? ips : a->port != b->port ? a->port - b->port : a->family - b->family;
+}
+
+static int compare_endpoints(const void *a, const void *b)
+{
+    const struct hm_table_endpoint *first = *(const struct hm_table_endpoint *const *)a;
+    const struct hm_table_endpoint *second = *(const struct hm_table_endpoint *const *)b;
+    return first->state != second->state ? (int)first->state - (int)second->state
+                                         : compare_addrs(&first->addr, &second->addr);
+}
+
+void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
+                          const struct hm_draft *draft)
+{
+    struct pen pen = begin_words(out, ROUTE_WORDS + draft->count * ENDPOINT_WORDS);
+    *words_at(&pen, ROUTE_KIND) = HM_ROUTE_SERVICE | (uint32_t)name->size << 16;
+    put_text(&pen, name->text, name->size);
+    put_text(&pen, draft->rules.data, draft->rules.size);
+    put_text(&pen, "", draft->rules.size ? 1 : 0);
+    /* The sum of the weights must fit into 32 bits: limit each weight when there are very many
+     * endpoints. */
+    uint32_t heaviest = draft->count > HM_TABLE_WEIGHT_MAX ? UINT32_MAX / (uint32_t)draft->count
+                                                           : HM_TABLE_WEIGHT_MAX;
+    const struct hm_table_endpoint **sorted = hm_alloc(draft->count + 1, sizeof(void *));
+    for (size_t i = 0; i < draft->count; i++) {
+        sorted[i] = &draft->endpoints[i];
+    }
+    qsort((void *)sorted, draft->count, sizeof *sorted, compare_endpoints);
+    bool is_split = HM_FIND(draft->endpoints, draft->count, one,
+                            !hm_bytes_equal(one->sites, draft->endpoints->sites));
+    for (size_t i = 0; i < draft->count; i++) {
+        struct hm_table_endpoint endpoint = *sorted[i];
+        uint32_t *sum = words_at(&pen, ROUTE_WEIGHTS + endpoint.state);
+        uint32_t before = *sum;
+        endpoint.weight = hm_min(endpoint.weight, heaviest);
+        endpoint.is_split = is_split;
+        *sum += endpoint.weight;
+        ++*words_at(&pen, ROUTE_COUNTS + endpoint.state);
+        put_endpoint(&pen, i, &endpoint, before);
+    }
+    hm_free((void *)sorted);
+    end_words(&pen);
+}
+
+/* A route without endpoints. */
+static void put_texts(struct hm_buf *out, const struct hm_route_key *key, bool gone,
+                      const struct hm_name *service, struct hm_bytes text)
+{
+    struct pen pen = begin_words(out, ROUTE_WORDS);
+    *words_at(&pen, ROUTE_KIND) = (uint32_t)key->kind | (uint32_t)gone << 8 |
+                                  (uint32_t)key->size << 16 | (uint32_t)service->size << 24;
+    put_text(&pen, key->name, key->size);
+    put_text(&pen, service->text, service->size);
+    put_text(&pen, text.data, text.size);
+    end_words(&pen);
+}
+
+void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
+                        struct hm_bytes rules)
+{
+    struct hm_route_key key;
+    bool possible = hm_route_key_set(&key, HM_ROUTE_VHOST, name);
+    HM_ASSERT(possible);
+    put_texts(out, &key, false, service, rules);
+}
+
+void hm_route_put_certificate(struct hm_buf *out, const struct hm_route_key *site,
+                              const struct hm_name *since, struct hm_bytes text)
+{
+    put_texts(out, site, false, since, text);
+}
+
+void hm_route_put_gone(struct hm_buf *out, const struct hm_route_key *key)
+{
+    put_texts(out, key, true, &(struct hm_name){0}, (struct hm_bytes){0});
+}
+
+/* ---- reading ---- */
+
+/* Reads a word exactly once. Without the atomic load the compiler might read it again after the
+ * check, and another process may have changed it. */
+static uint32_t word_at(const uint8_t *data, size_t word)
+{
+    return __atomic_load_n((const uint32_t *)(const void *)data + word, __ATOMIC_RELAXED);
+}
+
+bool hm_route_open(struct hm_route *route, struct hm_bytes bytes)
+{
+    if (bytes.size < ROUTE_WORDS * WORD) {
+        return false;
+    }
+    uint32_t kind = word_at(bytes.data, ROUTE_KIND);
+    struct hm_route found = {
+        .data = bytes.data,
+        .size = word_at(bytes.data, ROUTE_SIZE),
+        .kind = (enum hm_route_kind)(kind & 0xff),
+        .gone = kind >> 8 & 0xff,
+        .name_size = (uint8_t)(kind >> 16),
+        .service_size = (uint8_t)(kind >> 24),
+    };
+    uint64_t count = 0; /* in 64 bits: the sum of 32-bit numbers cannot overflow */
+#pragma GCC unroll 3
+    for (unsigned state = 0; state < HM_TABLE_STATES; state++) {
+        found.counts[state] = word_at(bytes.data, ROUTE_COUNTS + state);
+        found.weights[state] = word_at(bytes.data, ROUTE_WEIGHTS + state);
+        count += found.counts[state];
+    }
+    found.endpoint_count = (uint32_t)count;
+    uint64_t least = (ROUTE_WORDS + count * ENDPOINT_WORDS) * WORD + found.name_size +
+                     (uint64_t)found.service_size;
+    if (found.size > bytes.size || found.size % WORD != 0 || least > found.size ||
+        (unsigned)found.kind >= HM_ROUTE_KINDS || found.name_size == 0 ||
+        found.name_size > HM_TABLE_VHOST_MAX || found.service_size > HM_NAME_MAX) {
+        return false;
+    }
+    *route = found;
+    return true;
+}
+
+bool hm_route_is_sound(const struct hm_route *route)
+{
+    return word_at(route->data, ROUTE_CHECKSUM) ==
+           hm_crc32c(0, (struct hm_bytes){route->data + WORD, route->size - WORD});
+}
+
+struct hm_bytes hm_route_name(const struct hm_route *route)
+{
+    size_t at = (ROUTE_WORDS + (size_t)route->endpoint_count * ENDPOINT_WORDS) * WORD;
+    return (struct hm_bytes){route->data + at, route->name_size};
+}
+
+struct hm_name hm_route_service(const struct hm_route *route)
+{
+    struct hm_name service = {.size = route->service_size};
+    memcpy(service.text, hm_route_name(route).data + route->name_size, service.size);
+    return service;
+}
+
+struct hm_bytes hm_route_text(const struct hm_route *route)
+{
+    struct hm_bytes name = hm_route_name(route);
+    const uint8_t *text = name.data + name.size + route->service_size;
+    return (struct hm_bytes){text, (size_t)(route->data + route->size - text)};
+}
+
+struct hm_bytes hm_route_rules(const struct hm_route *route)
+{
+    struct hm_bytes text = hm_route_text(route);
+    bool has = text.size && text.data[0] == '\n';
+    return (struct hm_bytes){text.data, has ? strnlen((const char *)text.data, text.size) : 0};
+}
+
+bool hm_route_is(const struct hm_route *route, const struct hm_route_key *key)
+{
+    const uint8_t *name = hm_route_name(route).data;
+    bool is = route->kind == key->kind && route->name_size == key->size;
+    for (size_t i = 0; is && i < key->size; i++) {
+        is = tolower(name[i]) == key->name[i];
+    }
+    return is;
+}
+
+bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_table_endpoint *out)
+{
+    if (number >= route->endpoint_count) {
+        return false;
+    }
+    const uint8_t *at = route->data + (ROUTE_WORDS + (size_t)number * ENDPOINT_WORDS) * WORD;
+    uint32_t port = word_at(at, ENDPOINT_PORT), weight = word_at(at, ENDPOINT_WEIGHT);
+    uint32_t family = port >> 16 & 7, state = port >> 24;
+    uint32_t host = word_at(at, ENDPOINT_HOST), host_size = word_at(at, ENDPOINT_HOST_SIZE);
+    uint32_t location_size = port >> 21 & 1 ? sizeof out->location : 0;
+    if ((family != 4 && family != 6) || state >= HM_TABLE_STATES || host_size > HM_NAME_MAX ||
+        host > route->size || host_size + location_size > route->size - host) {
+        return false;
+    }
+    /* Set each field, because clearing the whole struct takes twice as long on this hot path. */
+    out->addr = (struct hm_addr){.family = (uint8_t)family, .port = (uint16_t)port};
+    out->weight = weight & HM_TABLE_WEIGHT_MAX;
+    out->failing = weight >> 16 & 1;
+    out->state = (enum hm_table_state)state;
+    out->removed = port >> 20 & 1;
+    out->unseen = port >> 22 & 1;
+    out->host = (struct hm_name){.size = (uint8_t)host_size};
+    out->is_located = location_size > 0;
+    out->location = (struct hm_location){0};
+    out->sites = (struct hm_bytes){0};
+    out->is_split = false;
+    memcpy(out->addr.ip, at, 4);
+    if (family == 6) {
+        memcpy(out->addr.ip, at, 16);
+    }
+    memcpy(out->host.text, route->data + host, host_size);
+    if (out->is_located) {
+        memcpy(&out->location, route->data + host + host_size, sizeof out->location);
+    }
+    uint32_t rest = route->size - host - host_size - location_size, sites = 0;
+    const uint8_t *text = route->data + route->size - rest;
+    if (port >> 23 & 1 && rest >= sizeof sites) {
+        memcpy(&sites, text, sizeof sites);
+        out->is_split = sites & 1;
+        out->sites = (struct hm_bytes){text + sizeof sites,
+                                       hm_min(sites >> 1, rest - (uint32_t)sizeof sites)};
+    }
+    return true;
+}
+
+bool hm_route_find(const struct hm_route *route, const struct hm_addr *addr,
+                   struct hm_table_endpoint *out)
+{
+    uint32_t first = 0;
+    for (unsigned state = 0; state < HM_TABLE_STATES; state++) {
+        uint32_t low = first, high = first + route->counts[state];
+        while (low < high) {
+            uint32_t middle = low + (high - low) / 2;
+            if (!hm_route_endpoint(route, middle, out)) {
+                return false;
+            }
+            int order = compare_addrs(&out->addr, addr);
+            if (order == 0) {
+                return true;
+            }
+            low = order < 0 ? middle + 1 : low;
+            high = order < 0 ? high : middle;
+        }
+        first += route->counts[state];
+    }
+    return false;
+}
+
+uint32_t hm_route_weight_before(const struct hm_route *route, uint32_t number)
+{
+    const uint8_t *at = route->data + (ROUTE_WORDS + (size_t)number * ENDPOINT_WORDS) * WORD;
+    return number < route->endpoint_count ? word_at(at, ENDPOINT_BEFORE) : 0;
+}

@@ -1,0 +1,361 @@
+#include "ngx_hivemind/routing/table_writer.h"
+
+#include "core/base/assert.h"
+#include "core/base/memory.h"
+#include "ngx_hivemind/routing/table_layout.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Least growth of the table's memory. */
+#define GROWTH_BYTES (256u << 10)
+
+/* ---- memory ---- */
+
+static unsigned class_of(uint64_t bytes)
+{
+    unsigned class = 0;
+    while (((uint64_t)UNIT << class) < bytes) {
+        class ++;
+    }
+    return class;
+}
+
+static void add_free_block(struct hm_free_blocks *places, uint64_t place)
+{
+    HM_APPEND(places->items, places->count) = (uint32_t)place;
+}
+
+/* Releases the memory of removed routes for new ones. The counter `reuses` is raised first: a
+ * reader that sees any byte written there afterwards also sees the new count, and a reader that
+ * starts with the new count finds no route in that memory. */
+static void reuse_freed(struct hm_writer *writer)
+{
+    struct hm_table_header *header = header_of(writer->table);
+    __atomic_store_n(&header->reuses, header->reuses + 1, __ATOMIC_RELEASE);
+    __atomic_thread_fence(__ATOMIC_SEQ_CST);
+    for (unsigned class = 0; class < HM_WRITER_CLASSES; class ++) {
+        struct hm_free_blocks *freed = &writer->freed[class];
+        for (size_t i = 0; i < freed->count; i++) {
+            add_free_block(&writer->free[class], freed->items[i]);
+        }
+        freed->count = 0;
+    }
+}
+
+/* Takes a free place of this size class, splitting a larger one if necessary; 0: there is none. */
+static uint64_t allocate_free_block(struct hm_writer *writer, unsigned class)
+{
+    unsigned from = class;
+    while (from < HM_WRITER_CLASSES && writer->free[from].count == 0) {
+        from++;
+    }
+    if (from == HM_WRITER_CLASSES) {
+        return 0;
+    }
+    uint64_t place = writer->free[from].items[--writer->free[from].count];
+    while (from > class) {
+        from--;
+        add_free_block(&writer->free[from], place + (1ull << from));
+    }
+    return place;
+}
+
+/* Allocates the memory now, so that a later write cannot fail with SIGBUS. */
+static bool grow_table(int fd, uint64_t from, uint64_t to)
+{
+    return posix_fallocate(fd, (off_t)from, (off_t)(to - from)) == 0;
+}
+
+static uint64_t allocate_new_block(struct hm_writer *writer, unsigned class)
+{
+    struct hm_table_header *header = header_of(writer->table);
+    uint64_t bytes = (uint64_t)UNIT << class, end = writer->end + bytes;
+    if (end > header->size) {
+        uint64_t size = end > header->size + GROWTH_BYTES ? end : header->size + GROWTH_BYTES;
+        size = hm_min(size, writer->table->map_bytes);
+        if (end > size || !grow_table(writer->table->fd, header->size, size)) {
+            return 0;
+        }
+        __atomic_store_n(&header->size, size, __ATOMIC_RELEASE);
+    }
+    uint64_t place = writer->end / UNIT;
+    writer->end = end;
+    return place;
+}
+
+/* Allocates `bytes`. Returns the place in units; 0: no memory. */
+static uint64_t allocate_block(struct hm_writer *writer, uint64_t bytes)
+{
+    unsigned class = class_of(bytes);
+    if (class >= HM_WRITER_CLASSES) {
+        return 0;
+    }
+    if (writer->free[class].count == 0 && writer->freed[class].count > 0) {
+        reuse_freed(writer);
+    }
+    uint64_t place = allocate_free_block(writer, class);
+    place = place ? place : allocate_new_block(writer, class);
+    if (place == 0) {
+        reuse_freed(writer);
+        place = allocate_free_block(writer, class);
+    }
+    return place;
+}
+
+static void free_block(struct hm_writer *writer, uint64_t place, uint64_t bytes)
+{
+    add_free_block(&writer->freed[class_of(bytes)], place);
+}
+
+/* ---- memory state after the previous writer ---- */
+
+struct extent {
+    uint64_t place, units;
+};
+
+static int compare_extents(const void *a, const void *b)
+{
+    const struct extent *first = a, *second = b;
+    return first->place < second->place ? -1 : first->place > second->place;
+}
+
+/* Adds the memory between two places in use to the freed one. */
+static void free_gap(struct hm_writer *writer, uint64_t from, uint64_t to)
+{
+    while (from < to) {
+        unsigned class = 0;
+        while (class + 1 < HM_WRITER_CLASSES && from + (2ull << class) <= to) {
+            class ++;
+        }
+        add_free_block(&writer->freed[class], from);
+        from += 1ull << class;
+    }
+}
+
+static void find_memory(struct hm_writer *writer)
+{
+    uint64_t count = 0;
+    const uint64_t *slots = hm_table_slots(writer->table, &count);
+    HM_ASSERT(slots);
+    HM_AUTO_FREE struct extent *used = hm_alloc(count + 1, sizeof *used);
+    size_t used_count = 1, ruled = 0;
+    used[0].place = (uint64_t)((const uint8_t *)slots - writer->table->map) / UNIT;
+    used[0].units = 1ull << class_of(count * sizeof *slots);
+    for (uint64_t i = 0; i < count; i++) {
+        struct hm_route route;
+        writer->taken += slots[i] != SLOT_FREE;
+        if (slots[i] != SLOT_FREE && slots[i] != SLOT_GONE &&
+            hm_table_route(writer->table, slots[i], &route)) {
+            writer->routes++;
+            ruled += hm_route_rules(&route).size > 0;
+            used[used_count].place = slots[i] & UINT32_MAX;
+            used[used_count++].units = 1ull << class_of(route.size);
+        }
+    }
+    __atomic_store_n(&header_of(writer->table)->ruled, ruled, __ATOMIC_RELEASE);
+    HM_SORT(used, used_count, compare_extents);
+    uint64_t at = HEADER_BYTES / UNIT;
+    for (size_t i = 0; i < used_count; i++) {
+        free_gap(writer, at, used[i].place);
+        at = used[i].place + used[i].units;
+    }
+    writer->end = at * UNIT;
+}
+
+/* Locks the table for this process. A lock of flock(2) would be shared by every process that
+ * inherited the descriptor. */
+static bool lock_table(const struct hm_table *table, short type)
+{
+    struct flock lock = {.l_type = type, .l_whence = SEEK_SET};
+    return fcntl(table->fd, F_SETLK, &lock) == 0;
+}
+
+enum hm_status hm_writer_open(struct hm_writer *writer, struct hm_table *table)
+{
+    if (!table->map) {
+        return HM_NOT_FOUND;
+    }
+    if (!lock_table(table, F_WRLCK)) {
+        return errno == EAGAIN || errno == EACCES ? HM_BUSY : HM_IO;
+    }
+    if (!hm_table_map(table, true)) {
+        return HM_IO;
+    }
+    *writer = (struct hm_writer){.table = table};
+    find_memory(writer);
+    return HM_OK;
+}
+
+void hm_writer_close(struct hm_writer *writer)
+{
+    for (unsigned class = 0; class < HM_WRITER_CLASSES; class ++) {
+        hm_free(writer->free[class].items);
+        hm_free(writer->freed[class].items);
+    }
+    hm_buf_fini(&writer->changes);
+    if (writer->table) {
+        (void)!lock_table(writer->table, F_UNLCK);
+        (void)!hm_table_map(writer->table, false);
+    }
+    *writer = (struct hm_writer){0};
+}
+
+/* ---- changes ---- */
+
+static void set_slot(struct hm_writer *writer, uint64_t *at, uint64_t slot)
+{
+    struct hm_table_header *header = header_of(writer->table);
+    __atomic_store_n(at, slot, __ATOMIC_RELEASE);
+    __atomic_store_n(&header->generation, header->generation + 1, __ATOMIC_RELEASE);
+}
+
+static void count_ruled(struct hm_writer *writer, int more)
+{
+    (void)__atomic_fetch_add(&header_of(writer->table)->ruled, (uint64_t)more, __ATOMIC_RELEASE);
+}
+
+static uint64_t *free_slot(uint64_t *slots, uint64_t count, uint64_t hash)
+{
+    uint64_t at = hash & (count - 1);
+    while (slots[at] != SLOT_FREE) {
+        at = (at + 1) & (count - 1);
+    }
+    return &slots[at];
+}
+
+/* Replaces the index by one with enough room and without slots of removed routes. */
+static bool renew_index(struct hm_writer *writer)
+{
+    uint64_t count = 0, log = 6;
+    const uint64_t *old = hm_table_slots(writer->table, &count);
+    while ((1ull << log) < writer->routes * 2 + 2) {
+        log++;
+    }
+    uint64_t bytes = sizeof *old << log, place = allocate_block(writer, bytes);
+    if (place == 0) {
+        return false;
+    }
+    uint64_t *slots = (uint64_t *)(void *)(writer->table->map + place * UNIT);
+    memset(slots, 0, bytes);
+    for (uint64_t i = 0; i < count; i++) {
+        struct hm_route route;
+        struct hm_route_key key;
+        if (old[i] != SLOT_FREE && old[i] != SLOT_GONE &&
+            hm_table_route(writer->table, old[i], &route) &&
+            hm_route_key_set(&key, route.kind, hm_route_name(&route))) {
+            *free_slot(slots, 1ull << log, key.hash) = old[i];
+        }
+    }
+    uint64_t old_block = (uint64_t)((const uint8_t *)old - writer->table->map) / UNIT;
+    __atomic_store_n(&header_of(writer->table)->index, place << 8 | log, __ATOMIC_RELEASE);
+    free_block(writer, old_block, count * sizeof *old);
+    writer->taken = writer->routes;
+    return true;
+}
+
+/* The slot for a key that is not in the index; NULL: no memory for a larger index. */
+static uint64_t *new_slot(struct hm_writer *writer, uint64_t hash)
+{
+    uint64_t count = 0;
+    uint64_t *slots = hm_table_slots(writer->table, &count);
+    if ((writer->taken + 1) * 4 > count * 3) {
+        /* One slot must stay free, because it ends a search. */
+        if (!renew_index(writer) && writer->taken + 2 > count) {
+            return NULL;
+        }
+        slots = hm_table_slots(writer->table, &count);
+    }
+    HM_ASSERT(writer->taken < count);
+    return free_slot(slots, count, hash);
+}
+
+static uint64_t write_route(struct hm_writer *writer, struct hm_bytes route)
+{
+    uint64_t place = allocate_block(writer, route.size);
+    if (place) {
+        memcpy(writer->table->map + place * UNIT, route.data, route.size);
+    }
+    return place;
+}
+
+static enum hm_status replace_route(struct hm_writer *writer, uint64_t *at,
+                                    const struct hm_route *old, uint64_t hash,
+                                    struct hm_bytes route)
+{
+    uint64_t old_block = *at & UINT32_MAX, place = write_route(writer, route);
+    if (place == 0 && class_of(route.size) > class_of(old->size)) {
+        return HM_FULL;
+    }
+    free_block(writer, old_block, old->size);
+    if (place == 0) {
+        /* Reuse the memory of the old route. For an instant readers find neither. */
+        set_slot(writer, at, SLOT_GONE);
+        place = write_route(writer, route);
+        HM_ASSERT(place);
+    }
+    set_slot(writer, at, slot_of(hash, place));
+    return HM_OK;
+}
+
+enum hm_status hm_writer_put(struct hm_writer *writer, struct hm_bytes bytes)
+{
+    struct hm_route route, old;
+    struct hm_route_key key;
+    bool possible = hm_route_open(&route, bytes) && route.size == bytes.size &&
+                    hm_route_key_set(&key, route.kind, hm_route_name(&route));
+    HM_ASSERT(possible && !route.gone);
+    uint64_t *at = hm_table_slot(writer->table, &key, &old);
+    if (at && hm_bytes_equal((struct hm_bytes){old.data, old.size}, bytes)) {
+        return HM_OK;
+    }
+    bool had_rules = at && hm_route_rules(&old).size, has_rules = hm_route_rules(&route).size;
+    count_ruled(writer, has_rules);
+    if (at) {
+        enum hm_status status = replace_route(writer, at, &old, key.hash, bytes);
+        count_ruled(writer, status == HM_OK ? -had_rules : -has_rules);
+        if (status != HM_OK) {
+            return status;
+        }
+    } else {
+        uint64_t *slot = new_slot(writer, key.hash), place = slot ? write_route(writer, bytes) : 0;
+        if (place == 0) {
+            count_ruled(writer, -has_rules);
+            return HM_FULL;
+        }
+        set_slot(writer, slot, slot_of(key.hash, place));
+        writer->taken++;
+        writer->routes++;
+    }
+    hm_buf_append(&writer->changes, bytes.data, bytes.size);
+    return HM_OK;
+}
+
+void hm_writer_remove(struct hm_writer *writer, const struct hm_route_key *key)
+{
+    struct hm_route old;
+    uint64_t *at = hm_table_slot(writer->table, key, &old);
+    if (at) {
+        HM_ASSERT(writer->routes > 0);
+        free_block(writer, *at & UINT32_MAX, old.size);
+        set_slot(writer, at, SLOT_GONE);
+        count_ruled(writer, -(hm_route_rules(&old).size > 0));
+        writer->routes--;
+        hm_route_put_gone(&writer->changes, key);
+    }
+}
+
+void hm_writer_whole(struct hm_writer *writer)
+{
+    __atomic_store_n(&header_of(writer->table)->whole, 1, __ATOMIC_RELAXED);
+}
+
+void hm_writer_current(struct hm_writer *writer, bool current)
+{
+    if (current) {
+        hm_writer_whole(writer);
+    }
+    __atomic_store_n(&header_of(writer->table)->current, current, __ATOMIC_RELEASE);
+}
