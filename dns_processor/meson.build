@@ -1,7 +1,7 @@
 # The DNS server without its plugins. modules/dns/meson.build links both into dns.so.
 urcu_qsbr = dependency('liburcu-qsbr')
 ldns = dependency('ldns')
-dns_deps = [urcu_qsbr, threads, sodium, ldns, jansson]
+dns_deps = [dns_protocol, role_support, urcu_qsbr, threads, sodium, ldns, jansson]
 
 # The layers that do not need a node.
 dns_sources = files(
@@ -51,14 +51,13 @@ dns_sources = files(
   'settings/zone_timers.c',
   'wire/compression.c',
   'wire/counters.c',
-  'wire/messages.c',
   'wire/name.c',
   'wire/packet.c',
   'wire/record_types.c',
   'wire/tsig.c',
   'wire/tsig_keys.c',
 )
-dns_lib = static_library('hm_dns', dns_sources, shared_role_sources, dependencies: module_headers + dns_deps)
+dns_lib = static_library('hm_dns', dns_sources, dependencies: module_headers + dns_deps)
 
 # The dns role. subsystems.c lists its components; tests may link a different list.
 dns_role_sources = files(

@@ -12,13 +12,14 @@ available_modules = {
   'consul': ['http'],
   'containers': [],
   'dc': [],
+  'dns_admin': ['doctor', 'setup'],
   'names': [],
-  'nginx': [],
+  'nginx': ['doctor', 'setup'],
   'store': [],
   'vip': [],
 }
 essential_modules = ['auth', 'control', 'host', 'log', 'nginx']
-required_modules = essential_modules + ['setup', 'doctor'] # built regardless of -Dmodules
+required_modules = essential_modules + ['setup', 'doctor', 'dns_admin'] # built regardless of -Dmodules
 
 requested_modules = get_option('modules') == ['all'] ? available_modules.keys() : get_option('modules')
 foreach name : requested_modules
@@ -51,8 +52,7 @@ module_link = ['-Wl,-Bsymbolic']
 control_side_link = module_link + ['-Wl,--as-needed']
 threads = dependency('threads')
 embed_file = find_program('embed.py')
-subdir('common')
-subdir('problems')
+subdir('lib')
 
 # modules/NAME/meson.build sets the dictionary `module`:
 #

@@ -1,20 +1,12 @@
-# The code that does not depend on nginx, and has its own unit tests.
-ngx_table_lib = static_library('hm_ngx_table',
-  'load_balancer.c', 'endpoint_counts.c', 'forwarded_headers.c', 'route_builder.c', 'known_failures.c', 'table_json.c', 'table_route.c', 'request_path.c', 'router_scores.c', 'site_rules.c', 'table.c', 'table_file_format.c',
-  'table_writer.c',
-  dependencies: node)
-ngx_table = declare_dependency(link_with: ngx_table_lib, dependencies: node)
-
+# The code that does not use nginx's API. It is compiled with the project's warnings.
+subdir('routing')
 subdir('https')
-
-# The node is compiled with the project's warnings, and uses no nginx headers.
-nginx_node_lib = static_library('hm_ngx_node', https_node_sources, 'local_config.c', 'node_feeder.c', 'site_list.c', shared_role_sources,
-  dependencies: [ngx_table, io, jansson], build_by_default: false)
+subdir('node')
 
 # The files that are compiled against a particular nginx, either below or by nginx's own build.
 nginx_http_names = ['https/certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control_socket.c', 'ngx_hivemind_master.c',
   'ngx_hivemind_saved_table.c', 'ngx_hivemind_core_module.c', 'ngx_hivemind_node.c', 'ngx_hivemind_stream_check.c', 'ngx_hivemind_watchdog.c',
-  'ngx_hivemind_config_tree.c', 'ngx_hivemind_local_items.c', 'ngx_hivemind_upstream.c', 'https/ngx_http_hivemind_certificates.c',
+  'ngx_hivemind_config_tree.c', 'ngx_hivemind_local_items.c', 'ngx_hivemind_upstream.c', 'ngx_http_hivemind_certificates.c',
   'ngx_http_hivemind_backend_tls.c', 'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_scheme.c', 'ngx_http_hivemind_site_rules.c',
   'ngx_http_hivemind_response_headers.c', 'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c',
   'ngx_http_hivemind_connection_auth.c', 'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c']
@@ -23,7 +15,7 @@ nginx_sources = files(nginx_http_names, 'ngx_modules.c')
 stream_sources = files(nginx_stream_names, 'ngx_stream_modules.c')
 # The two module files share the table and other memory, so they have to be made from the same sources.
 nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h', capture: true,
-  command: ['sh', '-c', 'echo "#define NGX_HIVEMIND_BUILD $2$1-$(export LC_ALL=C; cat "$0"/*.[ch] "$0"/https/*.[ch] | sha256sum | cut -c1-12)$2"',
+  command: ['sh', '-c', 'echo "#define NGX_HIVEMIND_BUILD $2$1-$(export LC_ALL=C; cat "$0"/*.[ch] "$0"/*/*.[ch] | sha256sum | cut -c1-12)$2"',
     meson.current_source_dir(), meson.project_version(), '"'],
   depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources, 'ngx_hivemind.h', 'ngx_hivemind_upstream.h'])
 nginx_sources += nginx_build
@@ -31,7 +23,8 @@ nginx_sources += nginx_build
 nginx_module_link = ['-Wl,--exclude-libs,ALL', '-Wl,-z,relro,-z,now']
 
 # The input of nginx's own build (see the file `config`). It is built even if meson finds no nginx headers.
-nginx_archives = [nginx_node_lib, ngx_table_lib, io_lib, node_lib, state_lib, log_lib, engine_lib, wire_lib, conf_lib, base_lib]
+nginx_archives = [nginx_node_lib, nginx_https_lib, ngx_table_lib, role_support_lib,
+  io_lib, node_lib, state_lib, log_lib, engine_lib, wire_lib, conf_lib, base_lib]
 nginx_addon = [nginx_archives, nginx_build]
 nginx_archive_paths = []
 foreach archive : nginx_archives

@@ -3,10 +3,10 @@
 #include "core/cli/cli.h"
 #include "core/io/interface_addresses.h"
 #include "core/machine/systemd.h"
+#include "modules/dns_admin/admin.h"
 #include "modules/dns_admin/server_selection.h"
 #include "modules/lib/machine/dns_probe.h"
 #include "modules/setup/service_readiness.h"
-#include "modules/setup/steps.h"
 
 #include <hivemind/system.h>
 

@@ -1,6 +1,6 @@
 /* Checks that the parent zone of each signed zone has the DS record of its key. This queries an
  * external DNS server, which may be unreachable. */
-#include "modules/doctor/doctor.h"
+#include "modules/dns_admin/admin.h"
 
 #include "modules/lib/machine/dns_probe.h"
 #include "modules/lib/machine/known_resolvers.h"

@@ -1,6 +1,6 @@
 /* Checks that applications on this machine can resolve the cluster's names, and that resolvers
  * accept the answers. */
-#include "modules/doctor/doctor.h"
+#include "modules/dns_admin/admin.h"
 
 #include "core/io/text_file.h"
 #include "core/state/members.h"

@@ -2,6 +2,7 @@
 #include "core/base/words.h"
 #include "core/cli/help_topics.h"
 #include "modules/doctor/doctor.h"
+#include "modules/lib/admin/extension.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -11,11 +12,8 @@
 #define KEY_RESOLVER 0x401
 
 /* Causes come before their consequences. docs/reference/doctor.md describes each check and its
- * fix. */
-static const struct builtin_check {
-    const char *name;
-    hm_doctor_run *run;
-} checks[] = {
+ * fix. Other modules add their checks with hm_admin. */
+static const struct hm_doctor_check checks[] = {
     {"configuration", hm_check_configuration},
     {"key-file", hm_check_key_file},
     {"data-directory", hm_check_data_directory},
@@ -23,7 +21,6 @@ static const struct builtin_check {
     {"disk-access", hm_check_disk_writable},
     {"address", hm_check_address},
     {"port", hm_check_port},
-    {"dns-port", hm_check_dns_port},
     {"process", hm_check_running},
     {"restart", hm_check_restart},
     {"join-names", hm_check_join_names},
@@ -41,21 +38,8 @@ static const struct builtin_check {
     {"clock", hm_check_clock},
     {"reload", hm_check_reload},
     {"descriptors", hm_check_descriptors},
-    {"dns-signatures", hm_check_signatures},
-    {"dns-zones", hm_check_zones},
-    {"dns-transfers", hm_check_transfers},
-    {"dns-parent", hm_check_parent_zones},
     {"releases", hm_check_releases},
-    {"nginx-module", hm_check_nginx_module},
-    {"nginx-configuration", hm_check_nginx_configuration},
-    {"nginx-process", hm_check_nginx_running},
-    {"nginx-restart", hm_check_nginx_loaded},
-    {"nginx-connections", hm_check_nginx_connections},
-    {"nginx-files", hm_check_nginx_files},
-    {"resolver", hm_check_resolver},
     {"services", hm_check_services},
-    {"certificates", hm_check_certificates},
-    {"exposed-backends", hm_check_exposed_backends},
     {"backups", hm_check_backups},
 };
 
@@ -71,17 +55,33 @@ static const struct argp_option options[] = {
 
 /* ---- running the checks ---- */
 
-/* The names of the built-in checks, then of the modules' checks, without duplicates. */
-struct check_names {
-    const char **items;
+/* All checks in the order in which they run, without duplicate names. `run` is NULL for a check
+ * that has only parts in the public format. */
+struct check_list {
+    struct hm_doctor_check *items;
     size_t count;
 };
 
-static void add_name(struct check_names *names, const char *name)
+/* Returns the index of the check with this name, or the length of the list. */
+static size_t find_check(const struct check_list *list, const char *name)
 {
-    if (!HM_FIND(names->items, names->count, one, strcmp(*one, name) == 0)) {
-        HM_APPEND(names->items, names->count) = name;
+    size_t index = 0;
+    while (index < list->count && strcmp(list->items[index].name, name) != 0) {
+        index++;
     }
+    return index;
+}
+
+static void add_check(struct check_list *list, const struct hm_doctor_check *check)
+{
+    if (find_check(list, check->name) < list->count) {
+        return;
+    }
+    size_t index = check->runs_before ? find_check(list, check->runs_before) : list->count;
+    HM_APPEND(list->items, list->count) = *check;
+    memmove(&list->items[index + 1], &list->items[index],
+            (list->count - 1 - index) * sizeof *check);
+    list->items[index] = *check;
 }
 
 /* Returns the module's checks, which end with a row without a name. */
@@ -91,18 +91,24 @@ static const struct hm_admin_check *get_checks(const struct hm_admin_module *mod
     return module->hooks && module->hooks->checks ? module->hooks->checks : &none;
 }
 
-static struct check_names list_names(const struct hm_admin_modules *modules)
+static struct check_list list_checks(const struct hm_admin_modules *modules)
 {
-    struct check_names names = {0};
+    struct check_list list = {0};
     HM_EACH(checks, HM_COUNT(checks), check) {
-        add_name(&names, check->name);
+        add_check(&list, check);
+    }
+    HM_EACH(modules->items, modules->count, module) {
+        const struct hm_admin_extension *extension = hm_admin_get_extension(module);
+        for (size_t i = 0; extension && extension->checks[i].name; i++) {
+            add_check(&list, &extension->checks[i]);
+        }
     }
     HM_EACH(modules->items, modules->count, module) {
         for (const struct hm_admin_check *check = get_checks(module); check->name; check++) {
-            add_name(&names, check->name);
+            add_check(&list, &(struct hm_doctor_check){.name = check->name});
         }
     }
-    return names;
+    return list;
 }
 
 static void run_module_check(struct hm_doctor *doctor, const struct hm_admin_module *module,
@@ -122,30 +128,35 @@ static void run_module_check(struct hm_doctor *doctor, const struct hm_admin_mod
     doctor->answers = doctor->answers && call.failure == HM_OK;
 }
 
-/* Runs all parts of the check with this name. Returns true if it was complete and has passed. */
+/* Runs all parts of a check. Returns true if the check was complete and has passed. */
 static bool run_check(struct hm_doctor *doctor, const struct hm_admin_modules *modules,
-                      const char *name)
+                      const struct hm_doctor_check *check)
 {
     const size_t before = doctor->problems.count + doctor->skipped.count;
-    doctor->check = name;
+    doctor->check = check->name;
     HM_EACH(modules->items, modules->count, module) {
-        for (const struct hm_admin_check *check = get_checks(module); check->name; check++) {
-            if (strcmp(check->name, name) == 0) {
-                run_module_check(doctor, module, check);
+        for (const struct hm_admin_check *part = get_checks(module); part->name; part++) {
+            if (strcmp(part->name, check->name) == 0) {
+                run_module_check(doctor, module, part);
             }
         }
     }
-    const struct builtin_check *builtin =
-        HM_FIND(checks, HM_COUNT(checks), one, strcmp(one->name, name) == 0);
-    if (builtin) {
-        builtin->run(doctor);
+    if (check->run) {
+        check->run(doctor);
     }
     return before == doctor->problems.count + doctor->skipped.count;
 }
 
-/* Reports the node's roles whose checks cannot be loaded. */
+/* Reports the required modules and the node's roles whose checks cannot be loaded. */
 static void report_unusable(struct hm_doctor *doctor, const struct hm_admin_modules *modules)
 {
+    HM_EACH(hm_admin_required_modules, HM_COUNT(hm_admin_required_modules), name) {
+        HM_LOCAL(hm_buf, error);
+        if (!hm_admin_require_extension(modules, *name, &error)) {
+            doctor->check = *name;
+            hm_doctor_skip(doctor, "%s", hm_buf_text(&error));
+        }
+    }
     HM_EACH(modules->items, modules->count, module) {
         if (!module->hooks && hm_doctor_has_role(doctor, module->name.text)) {
             doctor->check = module->name.text;
@@ -212,7 +223,7 @@ static json_t *remarks_json(const struct hm_findings *remarks, const char *key)
     return all;
 }
 
-static void print_json(const struct hm_doctor *doctor, const struct check_names *names)
+static void print_json(const struct hm_doctor *doctor, const struct check_list *list)
 {
     json_t *findings = json_array();
     json_t *passed = json_array();
@@ -223,9 +234,9 @@ static void print_json(const struct hm_doctor *doctor, const struct check_names 
                                         hm_json_text(hm_buf_view(&finding->what)), "fix",
                                         hm_json_text(hm_buf_view(&finding->fix)), "on", on));
     }
-    HM_EACH(names->items, names->count, name) {
-        if (!hm_doctor_has_problem(doctor, *name)) {
-            json_array_append_new(passed, json_string(*name));
+    HM_EACH(list->items, list->count, check) {
+        if (!hm_doctor_has_problem(doctor, check->name)) {
+            json_array_append_new(passed, json_string(check->name));
         }
     }
     hm_json_print(json_pack("{s:o*, s:o, s:o, s:o, s:o, s:o}", "file",
@@ -242,19 +253,19 @@ static void print_json(const struct hm_doctor *doctor, const struct check_names 
 static int examine_node(struct hm_doctor *doctor)
 {
     HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
-    struct check_names names = list_names(&modules);
+    struct check_list list = list_checks(&modules);
     size_t passed = 0;
     hm_doctor_try_neighbours(doctor);
-    HM_EACH(names.items, names.count, name) {
-        passed += run_check(doctor, &modules, *name);
+    HM_EACH(list.items, list.count, check) {
+        passed += run_check(doctor, &modules, check);
     }
     report_unusable(doctor, &modules);
     if (doctor->options->json) {
-        print_json(doctor, &names);
+        print_json(doctor, &list);
     } else {
         print_findings(doctor, passed);
     }
-    hm_free(names.items);
+    hm_free(list.items);
     return doctor->problems.count ? EXIT_FAILED : EXIT_OK;
 }
 

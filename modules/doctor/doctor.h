@@ -171,7 +171,7 @@ bool hm_doctor_report_port_owner(struct hm_doctor *doctor, const struct hm_addr 
 /* Adds a command to the fix that stops the owner of a port: its unit, or the process. */
 void hm_doctor_fix_port_owner(struct hm_doctor *doctor, const struct hm_port_owner *owner);
 
-/* ---- the checks: in this folder, in modules/dns_admin and in ngx_hivemind/admin ---- */
+/* ---- the checks of this module ---- */
 
 /* Notes if the key file in this data directory differs from the key that `node` is running with. */
 void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
@@ -179,12 +179,8 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
 
 typedef void hm_doctor_run(struct hm_doctor *doctor);
 hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory,
-    hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_dns_port,
-    hm_check_running, hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp,
-    hm_check_tcp, hm_check_mtu, hm_check_fenced, hm_check_voters, hm_check_rivals, hm_check_joined,
+    hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_running,
+    hm_check_restart, hm_check_join_names, hm_check_cluster_key, hm_check_udp, hm_check_tcp,
+    hm_check_mtu, hm_check_fenced, hm_check_voters, hm_check_rivals, hm_check_joined,
     hm_check_pauses, hm_check_disk_latency, hm_check_enabled, hm_check_clock, hm_check_reload,
-    hm_check_descriptors, hm_check_signatures, hm_check_zones, hm_check_transfers,
-    hm_check_parent_zones, hm_check_releases, hm_check_nginx_module, hm_check_nginx_configuration,
-    hm_check_nginx_running, hm_check_nginx_loaded, hm_check_nginx_connections, hm_check_nginx_files,
-    hm_check_resolver, hm_check_services, hm_check_certificates, hm_check_exposed_backends,
-    hm_check_backups;
+    hm_check_descriptors, hm_check_releases, hm_check_services, hm_check_backups;

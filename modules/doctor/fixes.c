@@ -1,6 +1,8 @@
-/* Fixes that several checks propose: start, restart or reload the node, and edit its
+/* Fixes that several checks propose: set up, start, restart or reload the node, and edit its
  * configuration. */
 #include "modules/doctor/doctor.h"
+
+#include "modules/setup/setup.h"
 
 #include <string.h>
 
@@ -72,4 +74,37 @@ void hm_doctor_fix_line(struct hm_doctor *doctor, const struct hm_conf_origin *a
     put_pattern(&script, new);
     hm_buf_append_text(&script, "/");
     hm_doctor_fix(doctor, "sed -i %s %s", hm_buf_text(&script), at->file);
+}
+
+void hm_doctor_fix_no_node(struct hm_doctor *doctor)
+{
+    HM_AUTO(hm_doctor_fini) struct hm_doctor nginx = {.options = doctor->options};
+    nginx.answers = hm_control_find_nginx(&nginx.client);
+    hm_doctor_query_status(&nginx);
+    const char *name = hm_doctor_status_field(&nginx, "name");
+    if (name) {
+        hm_doctor_fix(doctor,
+                      "# if this machine runs only nginx, nothing is missing; check it with: "
+                      "hivemind doctor --socket /run/hivemind/%s.sock",
+                      name);
+    }
+    hm_doctor_fix(doctor, "hivemind init  # creates a new cluster; to join an existing cluster, "
+                          "run `hivemind join -` instead");
+}
+
+bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
+{
+    bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
+    if (has_two_nodes) {
+        const char *name = doctor->place.name.text;
+        hm_doctor_fix(doctor,
+                      "# Get a token with `hivemind token create --like %s`, and run this on the "
+                      "clone (which may be the other machine). The clone starts without services:",
+                      name);
+        hm_doctor_fix(doctor,
+                      may_be_original ? "# hivemind join --move --name %.50s-2 -"
+                                      : "hivemind join --move --name %.50s-2 -",
+                      name);
+    }
+    return has_two_nodes;
 }

@@ -1,8 +1,5 @@
-# The DNS and nginx checks are linked into this module, so that they also work where dns.so or nginx cannot be loaded.
-compare_certificates = custom_target('compare_certificates', input: '../../modules/nginx/compare_certificates.sh', output: 'compare_certificates.h',
-  capture: true, command: [embed_file, '@INPUT@'])
 module = {
-  'sources': [compare_certificates] + files(
+  'sources': files(
     'backups.c',
     'clock.c',
     'cluster.c',
@@ -19,14 +16,8 @@ module = {
     'pauses.c',
     'process.c',
     'services.c',
-    '../../modules/dns_admin/parent_zone_check.c',
-    '../../modules/dns_admin/port_check.c',
-    '../../modules/dns_admin/server_checks.c',
-    '../../modules/nginx/exposure_check.c',
-    '../../modules/nginx/nginx_checks.c',
-    '../../modules/nginx/worker_usage.c',
   ),
-  'dependencies': [cluster_problems, connection_probe, setup_machine, jansson, sodium],
+  'dependencies': [cluster_problems, connection_probe, machine_inspection, jansson, sodium],
   'runs_in_node': false,
   'exports': ['commands'],
 }

@@ -32,8 +32,8 @@ module = {
     'settings.c',
     'status_page.c',
     'zones.c',
-  ) + files('../../modules/lib/dns_protocol/messages.c') + [page_bytes],
-  'dependencies': [cluster_problems, microhttpd, jansson, sodium, threads],
+  ) + [page_bytes],
+  'dependencies': [cluster_problems, dns_protocol, microhttpd, jansson, sodium, threads],
   'exports': ['commands', 'control_hooks'],
   'static_link_args': ['-lmicrohttpd'],
 }

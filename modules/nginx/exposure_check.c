@@ -1,6 +1,6 @@
 /* Checks that clients on the Internet cannot bypass nginx, and with it TLS and IP allowlists, by
  * connecting directly to a backend on this machine. */
-#include "modules/doctor/doctor.h"
+#include "modules/nginx/admin.h"
 
 #include "core/conf/networks.h"
 #include "core/io/interface_addresses.h"

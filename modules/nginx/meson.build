@@ -1,10 +1,20 @@
-# `hivemind https` is in this module, and not in nginx's package, because it also works on machines without nginx.
-deactivate_account = custom_target('deactivate_account', input: '../../modules/nginx/deactivate_account.sh',
-  output: 'deactivate_account.h', capture: true, command: [embed_file, '@INPUT@'])
+# This code is not in nginx's package, because it must also work on machines without nginx.
+nginx_scripts = []
+foreach script : ['compare_certificates', 'deactivate_account']
+  nginx_scripts += custom_target(script, input: script + '.sh', output: script + '.h', capture: true, command: [embed_file, '@INPUT@'])
+endforeach
 module = {
-  'sources': [deactivate_account] + files('control_side.c', '../../modules/nginx/commands.c',
-    '../../modules/nginx/http_routes.c'),
-  'dependencies': [jansson, sodium],
+  'sources': nginx_scripts + files(
+    'admin.c',
+    'commands.c',
+    'control_side.c',
+    'exposure_check.c',
+    'http_routes.c',
+    'nginx_checks.c',
+    'nginx_step.c',
+    'worker_usage.c',
+  ),
+  'dependencies': [declare_dependency(link_with: [module_libs['doctor'], module_libs['setup']]), machine_inspection, jansson, sodium],
   'runs_in_node': false,
-  'exports': ['commands', 'control_hooks', 'http_routes'],
+  'exports': ['admin', 'commands', 'control_hooks', 'http_routes'],
 }

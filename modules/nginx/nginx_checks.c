@@ -1,5 +1,5 @@
 /* Checks of this machine's nginx, if hivemind's module is installed for it. */
-#include "modules/doctor/doctor.h"
+#include "modules/nginx/admin.h"
 #include "modules/setup/setup.h"
 
 #include "core/io/text_file.h"
@@ -106,39 +106,6 @@ static int find_master(void)
     int pid = atoi(hm_buf_text(&text));
     snprintf(path, sizeof path, "/proc/%d", pid);
     return pid > 0 && access(path, F_OK) == 0 ? pid : 0;
-}
-
-void hm_doctor_fix_no_node(struct hm_doctor *doctor)
-{
-    HM_AUTO(hm_doctor_fini) struct hm_doctor nginx = {.options = doctor->options};
-    nginx.answers = hm_control_find_nginx(&nginx.client);
-    hm_doctor_query_status(&nginx);
-    const char *name = hm_doctor_status_field(&nginx, "name");
-    if (name) {
-        hm_doctor_fix(doctor,
-                      "# if this machine runs only nginx, nothing is missing; check it with: "
-                      "hivemind doctor --socket /run/hivemind/%s.sock",
-                      name);
-    }
-    hm_doctor_fix(doctor, "hivemind init  # creates a new cluster; to join an existing cluster, "
-                          "run `hivemind join -` instead");
-}
-
-bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
-{
-    bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
-    if (has_two_nodes) {
-        const char *name = doctor->place.name.text;
-        hm_doctor_fix(doctor,
-                      "# Get a token with `hivemind token create --like %s`, and run this on the "
-                      "clone (which may be the other machine). The clone starts without services:",
-                      name);
-        hm_doctor_fix(doctor,
-                      may_be_original ? "# hivemind join --move --name %.50s-2 -"
-                                      : "hivemind join --move --name %.50s-2 -",
-                      name);
-    }
-    return has_two_nodes;
 }
 
 /* Reports an nginx node that has not joined the cluster, unless other findings may be the cause. */

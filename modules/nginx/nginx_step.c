@@ -7,9 +7,9 @@
 #include "core/machine/systemd.h"
 #include "modules/control/control_restore.h"
 #include "modules/lib/machine/process_age.h"
+#include "modules/nginx/admin.h"
 #include "modules/setup/config_generator.h"
 #include "modules/setup/service_readiness.h"
-#include "modules/setup/steps.h"
 
 #include <hivemind/system.h>
 

@@ -1,15 +1,3 @@
-# Inspection of the machine's resolver and nginx, which the doctor uses, too.
-resolv = meson.get_compiler('c').find_library('resolv')
-search_nginx_config = custom_target('search_nginx_config', input: 'machine/search_nginx_config.sh', output: 'search_nginx_config.h',
-  capture: true, command: [embed_file, '@INPUT@'])
-setup_machine_lib = static_library('hm_setup_machine', search_nginx_config,
-  'machine/dns_probe.c',
-  'machine/known_resolvers.c',
-  'machine/nginx_install.c',
-  'machine/process_age.c',
-  dependencies: module_headers + [resolv])
-setup_machine = declare_dependency(link_with: setup_machine_lib, dependencies: resolv)
-
 move_directory = custom_target('move_directory', input: 'move_directory.sh', output: 'move_directory.h',
   capture: true, command: [embed_file, '@INPUT@'])
 module = {
@@ -36,14 +24,10 @@ module = {
     'service_readiness.c',
     'setup.c',
     'summary.c',
-    '../../modules/dns_admin/forwarding_step.c',
-    '../../modules/dns_admin/server_selection.c',
-    '../../modules/nginx/nginx_step.c',
   ),
-  'dependencies': [cluster_problems, control_restore, setup_machine, jansson, sodium],
+  'dependencies': [declare_dependency(link_with: module_libs['control']), cluster_problems, machine_inspection, jansson, sodium],
   'runs_in_node': false,
   'exports': ['commands'],
-  'static_link_args': [setup_machine_lib],
 }
 
 install_data('backup.sh', 'role.sh', 'resolver.sh', rename: ['backup', 'role', 'resolver'], install_mode: 'rwxr-xr-x',

@@ -40,9 +40,8 @@ static int run_steps(const struct hm_setup_plan *plan, const struct hm_admin_mod
 int hm_setup_step_modules(struct hm_setup_steps *steps)
 {
     int code = EXIT_OK;
-    HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
-    for (size_t i = 0; i < modules.count && code == EXIT_OK; i++) {
-        const struct hm_admin_module *module = &modules.items[i];
+    for (size_t i = 0; i < steps->modules->count && code == EXIT_OK; i++) {
+        const struct hm_admin_module *module = &steps->modules->items[i];
         if (!has_role(steps->plan, &module->name)) {
             continue;
         }
@@ -54,4 +53,19 @@ int hm_setup_step_modules(struct hm_setup_steps *steps)
         }
     }
     return code;
+}
+
+int hm_setup_run_stage(struct hm_setup_steps *steps, enum hm_setup_stage stage)
+{
+    HM_EACH(steps->modules->items, steps->modules->count, module) {
+        const struct hm_admin_extension *extension = hm_admin_get_extension(module);
+        for (size_t i = 0; extension && extension->steps[i].run; i++) {
+            const struct hm_setup_step *step = &extension->steps[i];
+            int code = step->stage == stage ? step->run(steps) : EXIT_OK;
+            if (code != EXIT_OK) {
+                return code;
+            }
+        }
+    }
+    return EXIT_OK;
 }

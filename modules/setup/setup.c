@@ -166,24 +166,37 @@ static void print_files(const struct hm_setup_plan *plan)
 
 /* ---- running the steps ---- */
 
+static int run_preflight(struct hm_setup_steps *steps)
+{
+    HM_EACH(hm_admin_required_modules, HM_COUNT(hm_admin_required_modules), name) {
+        HM_LOCAL(hm_buf, error);
+        if (!hm_admin_require_extension(steps->modules, *name, &error)) {
+            hm_complain("%s", hm_buf_text(&error));
+            return EXIT_FAILED;
+        }
+    }
+    return hm_setup_run_stage(steps, HM_SETUP_STAGE_PREFLIGHT);
+}
+
 static int run_steps(struct hm_setup_plan *plan)
 {
     static int (*const first[])(struct hm_setup_steps * steps) = {
-        hm_setup_step_port,          hm_setup_step_web_port, hm_setup_step_user,
+        hm_setup_step_port,          run_preflight,          hm_setup_step_user,
         hm_setup_step_restore,       hm_setup_step_node_key, hm_setup_step_key,
         hm_setup_step_configuration, hm_setup_step_service,  hm_setup_step_rights,
         hm_setup_step_node,
     };
-    struct hm_setup_steps steps = {.plan = plan};
+    HM_AUTO(hm_admin_modules_fini) struct hm_admin_modules modules = hm_admin_modules_load();
+    struct hm_setup_steps steps = {.plan = plan, .modules = &modules};
     int code = EXIT_OK;
     for (size_t i = 0; i < HM_COUNT(first) && code == EXIT_OK; i++) {
         code = first[i](&steps);
     }
-    if (code == EXIT_OK) {         /* neither step depends on the other */
+    if (code == EXIT_OK) {         /* neither stage depends on the other */
         fetch_cluster_zones(plan); /* needs the running node */
-        int nginx = hm_setup_step_nginx(&steps);
-        int resolver = hm_setup_step_resolver(&steps);
-        code = nginx != EXIT_OK ? nginx : resolver;
+        int servers = hm_setup_run_stage(&steps, HM_SETUP_STAGE_SERVERS);
+        int clients = hm_setup_run_stage(&steps, HM_SETUP_STAGE_CLIENTS);
+        code = servers != EXIT_OK ? servers : clients;
     }
     if (code == EXIT_OK) {
         code = hm_setup_step_modules(&steps);

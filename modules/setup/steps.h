@@ -3,10 +3,12 @@
 #pragma once
 
 #include "core/machine/generated_file.h"
+#include "modules/lib/admin/extension.h"
 #include "modules/setup/plan.h"
 
 struct hm_setup_steps {
     const struct hm_setup_plan *plan;
+    const struct hm_admin_modules *modules;
     uid_t uid; /* the daemon's user */
     gid_t gid;
     unsigned changes;     /* number of changes that were printed */
@@ -17,9 +19,6 @@ struct hm_setup_steps {
 /* Each step returns the exit code, after printing the reason of a failure. The first one checks
  * that no other node on this machine has the port, before any file is written. */
 int hm_setup_step_port(struct hm_setup_steps *steps);
-/* Checks that nginx's port is free, but only on a new machine: an existing node does not depend
- * on nginx. */
-int hm_setup_step_web_port(struct hm_setup_steps *steps);
 int hm_setup_step_user(struct hm_setup_steps *steps);
 /* Restores the backup, if there is one and an earlier run has not restored it. This precedes the
  * key step: with only the old key, `init` would bootstrap a new cluster that the lost cluster's
@@ -37,11 +36,8 @@ int hm_setup_step_service(struct hm_setup_steps *steps);
 /* Grants the unit the capabilities that role vip needs. */
 int hm_setup_step_rights(struct hm_setup_steps *steps);
 int hm_setup_step_node(struct hm_setup_steps *steps);
-/* Configures and starts nginx (ngx_hivemind/admin/). */
-int hm_setup_step_nginx(struct hm_setup_steps *steps);
-/* Forwards the zones from this machine's resolvers to the node or, without role dns, to the
- * cluster's DNS servers (modules/dns_admin/). */
-int hm_setup_step_resolver(struct hm_setup_steps *steps);
+/* Runs the steps that bundled modules have registered for a stage, until one fails. */
+int hm_setup_run_stage(struct hm_setup_steps *steps, enum hm_setup_stage stage);
 /* Runs the setup steps of the modules whose roles the node has. */
 int hm_setup_step_modules(struct hm_setup_steps *steps);
 /* Checks, before any step changes the machine, that the backup (if any) can be restored. Returns

@@ -1,5 +1,7 @@
-# The part of the certificate code that runs in the nginx node. The files that include nginx's headers are listed in
-# ../meson.build, and the command `hivemind https` and the HTTP routes in modules/nginx/meson.build.
+# The certificate code of the node process. certificate.c uses the OpenSSL of a particular nginx, so it is compiled
+# together with the adapter.
 order_certificate = custom_target('order_certificate', input: 'order_certificate.sh', output: 'order_certificate.h',
   capture: true, command: [embed_file, '@INPUT@'])
-https_node_sources = [order_certificate, files('certificate_orders.c', 'certificate_records.c', 'certificate_state.c')]
+nginx_https_lib = static_library('hm_ngx_https', order_certificate,
+  'certificate_orders.c', 'certificate_records.c', 'certificate_state.c',
+  dependencies: [ngx_table, io, jansson, role_support], build_by_default: false)

@@ -1,4 +1,4 @@
-#include "modules/lib/nginx_protocol/local_config.h"
+#include "ngx_hivemind/node/config_comparison.h"
 
 #include "core/base/hash_index.h"
 

@@ -1,13 +1,13 @@
 # Every fuzz_NAME.c here is the libFuzzer program NAME over the inputs in NAME.tar. Modules add their own fuzzers to
 # the list. `./build.sh fuzz NAME` runs one fuzzer, and the tests run all.
 fuzz_deps = [ldns, cmocka, jansson, base, wire, wire_random, engine, state, node, conf, io, embed, modules, dns,
-  show, machine, setup_machine, ngx_table]
+  show, machine, machine_inspection, ngx_table]
 fuzz_more = {
   'data_directory': files('../unit/journal_disk.c'),
   'lite': files('../../core/lite/lease.c'),
   'commands': [cli_files, module_sources['control'], module_sources.get('names', [])], # the whole program, with main() renamed
 }
-fuzz_libraries = {'commands': [control_restore], 'dns_conf': [dns_node], 'dns_role': [dns_node]}
+fuzz_libraries = {'commands': [connection_probe], 'dns_conf': [dns_node], 'dns_role': [dns_node]}
 # These fuzzers test the DNS server together with several plugins.
 fuzz_dns_plugins = {
   'dns': ['acl', 'chaos', 'cookies', 'log', 'nsid', 'rrl', 'transfer'],

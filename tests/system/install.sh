@@ -7,7 +7,7 @@ trap 'rm -rf "$place"' EXIT
 DESTDIR=$place meson install -C "$build" --no-rebuild --quiet
 root=$place$(meson introspect "$build" --buildoptions |
     python3 -c 'import json,sys; print(next(o["value"] for o in json.load(sys.stdin) if o["name"] == "prefix"))')
-for file in bin/hivemind bin/hivemind-lite lib/hivemind/modules/{auth,control,dns,dns.control,host,http,http.control,log}.so \
+for file in bin/hivemind bin/hivemind-lite lib/hivemind/modules/{auth,control,dns,dns.control,dns_admin,host,http,http.control,log}.so \
     lib/systemd/system/hivemind{,@,-checks,-checks@,-containers}.service lib/systemd/system/hivemind-checks{,@}.socket lib/sysusers.d/hivemind.conf share/man/man1/hivemind{,-log,-lite}.1 \
     share/man/man5/hivemind.yaml.5 share/hivemind/help/{how-to/networking,reference/cli}.md share/bash-completion/completions/hivemind; do
     [ -f "$root/$file" ] || { echo "not installed: $file"; exit 1; }

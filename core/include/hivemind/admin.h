@@ -31,6 +31,8 @@ struct hm_admin_step {
     void (*run)(struct hm_admin_call *call);
 };
 
+struct hm_admin_extension;
+
 /* All hooks are optional. */
 struct hm_admin {
     uint32_t abi;
@@ -45,6 +47,7 @@ struct hm_admin {
     /* Runs before a clone of a machine discards the original's identity, whether or not the node
      * has the module's role. The hook cannot reach the node. A problem fails the command. */
     void (*before_clone)(struct hm_admin_call *call);
+    const struct hm_admin_extension *internal; /* for bundled modules; leave it NULL */
 };
 
 /* The symbol that a module exports. */

@@ -51,7 +51,3 @@ static inline bool hm_local_config_next(struct hm_bytes *rest, struct hm_local_i
     }
     return is_valid;
 }
-
-/* Appends the response to HM_NGINX_REQUEST_DIFFERENCES. Compares the live nodes that serve virtual
- * hosts with each other, and likewise the remaining nginx nodes. */
-void hm_local_config_compare(const struct hm_module_ctx *ctx, struct hm_buf *json);

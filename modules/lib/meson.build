@@ -1,0 +1,7 @@
+# The libraries of the modules and adapters. Each shared object links its own copy of the objects that it needs.
+# admin/ and nginx_protocol/ have only headers.
+subdir('common')
+subdir('dns_protocol')
+subdir('machine')
+subdir('problems')
+module_support_libs = [role_support_lib, connection_probe_lib, dns_protocol_lib, machine_inspection_lib, problems_lib]

@@ -1,0 +1,21 @@
+/* The doctor checks and setup steps for nginx. */
+#pragma once
+
+#include "modules/doctor/doctor.h"
+#include "modules/setup/steps.h"
+
+/* docs/reference/doctor.md describes each check. */
+hm_doctor_run hm_check_nginx_module;
+hm_doctor_run hm_check_nginx_configuration;
+hm_doctor_run hm_check_nginx_running;
+hm_doctor_run hm_check_nginx_loaded;
+hm_doctor_run hm_check_nginx_connections;
+hm_doctor_run hm_check_nginx_files;
+hm_doctor_run hm_check_certificates;
+hm_doctor_run hm_check_exposed_backends;
+
+/* Checks that nginx's port is free, but only on a new machine: an existing node does not depend
+ * on nginx. */
+int hm_setup_step_web_port(struct hm_setup_steps *steps);
+/* Configures and starts nginx. */
+int hm_setup_step_nginx(struct hm_setup_steps *steps);

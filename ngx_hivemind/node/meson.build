@@ -1,0 +1,6 @@
+# The nginx role, which runs in the node process and fills the routing table.
+nginx_node_lib = static_library('hm_ngx_node',
+  'config_comparison.c',
+  'node_feeder.c',
+  'site_list.c',
+  link_with: nginx_https_lib, dependencies: [ngx_table, io, jansson], build_by_default: false)
