@@ -1,3 +1,6 @@
+# The layers compile the few files that the lite client needs a second time, so that the linker can omit unused code.
+lite_args = ['-Os', '-ffunction-sections', '-fdata-sections']
+
 # One static library for each layer, lowest layer first.
 subdir('include')
 subdir('base')

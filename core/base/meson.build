@@ -6,3 +6,8 @@ base_lib = static_library('hm_base',
   include_directories: root)
 base = declare_dependency(link_with: base_lib, include_directories: root,
   dependencies: meson.get_compiler('c').find_library('m'))
+
+base_lite_lib = static_library('hm_base_lite',
+  'arena.c', 'assert.c', 'bytes.c', 'hash.c', 'hash_index.c', 'ids.c', 'ip_address.c', 'memory.c', 'name_rules.c',
+  'random.c', 'secrets.c', 'socket_address.c', 'status.c', 'time_format.c', 'utf8.c',
+  c_args: lite_args, include_directories: root)

@@ -7,3 +7,8 @@ io_lib = static_library('hm_io',
   'stream_in.c', 'stream_out.c', 'transport.c', 'loop_handles.c',
   dependencies: [node, conf, uv])
 io = declare_dependency(link_with: io_lib, dependencies: [node, conf, uv])
+
+io_lite_lib = static_library('hm_io_lite',
+  'interface_addresses.c', 'journald.c', 'key_file.c', 'netlink.c', 'port_lookup.c', 'process.c', 'socket.c',
+  'socket_diag.c', 'text_file.c', 'unix_group.c',
+  c_args: lite_args, include_directories: root, dependencies: sodium.partial_dependency(compile_args: true))

@@ -4,3 +4,7 @@ wire_lib = static_library('hm_wire', 'check_tag.c', 'consumer_record.c', 'droppe
   'token_text.c', 'offline_token.c', 'node_key.c', 'root_key.c', 'signatures.c', 'signed_stream.c',
   dependencies: [base, sodium])
 wire = declare_dependency(link_with: wire_lib, dependencies: [base, sodium])
+
+wire_lite_lib = static_library('hm_wire_lite',
+  'cluster_key.c', 'message.c', 'node_key.c', 'root_key.c', 'seal.c',
+  c_args: lite_args, include_directories: root, dependencies: sodium.partial_dependency(compile_args: true))
