@@ -19,14 +19,15 @@ ROOM = BELOW_NODE + ["core/node/node.h", "core/node/runtime"]
 CATALOG = "core/node/catalog"
 # What a module may include of core/io: functions that are whole in their header, hm_disk_do, and the machine's addresses.
 IO = ["core/io/library_loader.h", "core/io/disk.h", "core/io/interface_addresses.h", "core/io/address_cache.h"]
-DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/lib/common"] + IO
+DNS_BELOW = [ABI, "core/base", "core/wire", "core/conf", "core/roles", "modules/lib/common", "modules/lib/dns_protocol"] + IO
 DNS = ["dns_processor/" + f for f in ("wire", "records", "dnssec", "answers", "server", "settings", "role", "commands")]
 DNS_ADAPTER = "dns_processor/adapter"  # in the layer of role/, whose state it shares
 DNS_PLUGIN_ROWS = ["dns_processor/plugins.h", "dns_processor/plugin_rows.def"]
 # What the commands that administer a machine may include: the private headers of the program.
-ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/lib/common",
-                "modules/lib/problems"]
+ADMIN = CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine", "core/cli", "modules/lib"]
 RESTORE = ["modules/control/backup_reader.h", "modules/control/control_restore.h"]
+NGINX_BELOW = CORE + [ABI, "core/conf", "core/io", "core/roles", "modules/lib/common", "modules/lib/nginx_protocol"]
+NGINX = ["ngx_hivemind/" + f for f in ("routing", "https", "node")]
 FLOORS = {
     "core/base": [],
     "core/wire": CORE[:1],
@@ -53,25 +54,23 @@ FLOORS = {
     "core/machine": ["core/base", "core/wire", "core/io"],
     "core/cli": CORE + [ABI, "core/roles", "core/show", "core/conf", "core/io", "core/machine"],
     "core/lite": ["core/base", "core/wire", "core/io"],
-    "modules": [ABI, "core/base", "core/roles", "core/wire", "core/name_registry", "core/conf", IO[0],
-                "modules/lib/dns_protocol/messages.h"],
+    "modules": [ABI, "core/base", "core/roles", "core/wire", "core/name_registry", "core/conf", IO[0]],
     "dns_processor": DNS_BELOW,
     "modules/store": [ABI],
     "modules/names": [ABI, "core/name_registry", "core/show", "core/cli", "modules/modules.h"],
     "modules/http": [ABI, "core/base", "core/wire", "core/conf", "core/show",
                      "core/cli/module_loader.h", "modules/lib/problems", "modules/lib/dns_protocol/messages.h",
                      "modules/host/container_check.h"] + IO,
-    "ngx_hivemind": CORE + [ABI, "core/conf", "core/io", "core/roles", "modules/lib/common"],
-    **{floor: ADMIN + RESTORE + ["modules/setup", "modules/lib/nginx_protocol/local_config.h"] for floor in ("modules/setup", "modules/doctor")},
-    **{floor + "/admin": ADMIN + RESTORE + ["modules/setup", "modules/doctor", "modules/lib/nginx_protocol/requests.h",
-                                  "modules/lib/nginx_protocol/local_config.h"]
-       for floor in ("dns_processor", "ngx_hivemind")},
-    "modules/nginx/commands.c": ADMIN + ["modules/lib/nginx_protocol/requests.h"],
+    **{floor: NGINX_BELOW + NGINX[:i] for i, floor in enumerate(NGINX)},
+    "ngx_hivemind": NGINX_BELOW,
+    **{floor: ADMIN + RESTORE + ["modules/setup"] for floor in ("modules/setup", "modules/doctor")},
+    **{floor: ADMIN + RESTORE + ["modules/setup", "modules/doctor"] for floor in ("modules/dns_admin", "modules/nginx")},
+    "modules/lib": [ABI, "core/base", "core/wire"],
     "modules/lib/common": [ABI, "core/base", "core/wire", "core/io"],
     "modules/control": ADMIN + ["modules/modules.h"],
-    "modules/lib/problems": ADMIN,
+    **{"modules/lib/" + name: ADMIN for name in ("admin", "machine", "problems")},
     "modules/host/run_checks.c": ADMIN + ["modules/host/check_run.h"],
-    "modules/nginx": [ABI, "core/base", "modules/lib/nginx_protocol/local_config.h"],
+    "modules/nginx/control_side.c": [ABI, "core/base", "modules/lib/nginx_protocol/local_config.h"],
     "modules/consul": [ABI, "core/base", "core/wire", "core/conf", "core/show", "core/state", "modules/http"] + IO,
     "modules/host": [ABI, "core/base", "core/roles", "core/wire", "core/conf", IO[0], "modules/modules.h", "core/cli/module_loader.h",
                      "core/io/netlink.h", "core/io/port_lookup.h", "core/io/socket_diag.h"],
@@ -257,6 +256,77 @@ def floors(tree):
                 yield f'{path}: write "{beside}": includes start at the root'
             elif include in tree.text and not may_see(path, include):
                 yield f"{path}: {floor} may not include {include}"
+
+
+def rank_of(path, modules):
+    """Returns the position of a product file in the order: core, libraries, modules as listed, adapters, DNS plugins."""
+    order = ["core", "modules/lib", "modules/modules.h", *(f"modules/{name}" for name in modules),
+             "dns_processor", "modules/dns", "ngx_hivemind"]
+    return next((rank for rank, folder in enumerate(order) if is_under(path, folder)), len(order))
+
+
+def upward_includes(tree):
+    """Reports the upward includes that FLOORS permits, so that no row of that table can make an exception."""
+    modules = re.findall(r"^  '(\w+)': \[", tree.text.get("modules/meson.build", ""), re.M)
+    for path in tree.c:
+        if is_test(path) or floor_of(path) is None:
+            continue
+        for include in tree.includes[path]:
+            if include not in tree.text or not may_see(path, include):
+                continue
+            is_module = is_under(include, "modules") and not is_under(include, "modules/lib")
+            if is_module and path.startswith(("dns_processor/", "ngx_hivemind/")):
+                yield f"{path}: an adapter may not include {include}; move the shared code to modules/lib"
+            elif rank_of(include, modules) > rank_of(path, modules):
+                yield f"{path}: {include} is in a higher layer; move the shared code to modules/lib"
+
+
+def build_files(tree):
+    """Tests are exempt, because they compile product files again with planted bugs or with stubs."""
+    builds = {os.path.dirname(path): re.sub(r"^ *#.*| # .*", "", text, flags=re.M) for path, text in tree.text.items()
+              if os.path.basename(path) == "meson.build" and not is_test(path)}
+    file_lists = {name: folder for folder, text in builds.items()
+                  for name in re.findall(r"^(\w+) \+?= .*\bfiles\([^)]*\.c'", text, re.M)}
+    for folder, text in builds.items():
+        path = os.path.join(folder, "meson.build")
+        for source in re.findall(r"'([\w./-]+\.(?:c|sh))'", text):
+            is_from_root = "/" in source and source in tree.text
+            if not is_under(source if is_from_root else os.path.normpath(os.path.join(folder, source)), folder):
+                yield f"{path}: {source} belongs to another folder; link a library of that folder"
+        for name, owner in file_lists.items():
+            if not is_under(owner, folder) and re.search(rf"\b{name}\b", text):
+                yield f"{path}: {name} lists files of {owner}; link a library of that folder"
+        if re.fullmatch(r"modules/(?!(lib|dns|static)$)\w+", folder):
+            if "library(" in text or not re.search(r"^module = ", text, re.M):
+                yield f"{path}: a library belongs in modules/lib"
+
+
+def admin_hooks(tree):
+    """The doctor and the setup call only their own checks and steps by name. Other modules export hm_admin."""
+    runners = ("modules/doctor/", "modules/setup/")
+    names = set(re.findall(r"\w+", " ".join(tree.code[path] for path in tree.c if path.startswith(runners))))
+    for path in tree.c:
+        if not path.startswith(runners) and not is_test(path):
+            for name in re.findall(r"^(?:void|int) (\w+)\(struct hm_(?:doctor|setup_steps) \*", tree.code[path], re.M):
+                if name in names:
+                    yield f"{path}: the doctor or the setup names {name}(); register the function with hm_admin"
+
+
+def nginx_layout(tree):
+    sources = [path for path in tree.c if is_under(path, "ngx_hivemind")]
+    for path in sources:
+        uses_api = re.search(r"\bngx_\w+_t\b|<ngx_\w+\.h>", tree.code[path])
+        if os.path.dirname(path) != "ngx_hivemind":
+            if uses_api:
+                yield f"{path}: code that uses nginx's API belongs at the top level of ngx_hivemind"
+        elif not uses_api:
+            yield f"{path}: does not use nginx's API; move the file to a subfolder"
+    readme = tree.text.get("ngx_hivemind/README.md", "")
+    if sources and not 0 < readme.count("\n") <= ADAPTER_README_LINES_MAX:
+        yield f"ngx_hivemind/README.md: must have 1 to {ADAPTER_README_LINES_MAX} lines"
+    for name in re.findall(r"`([\w/]+\.[ch])`", readme):
+        if f"ngx_hivemind/{name}" not in sources:
+            yield f"ngx_hivemind/README.md: {name} does not exist"
 
 
 def engine_of(path):
@@ -610,6 +680,10 @@ def shell(tree):
 
 RULES = [
     ("floors", "#include points only down", floors),
+    ("upward", "no module or adapter includes a higher layer", upward_includes),
+    ("build-files", "a build file compiles its own folder; libraries are in modules/lib", build_files),
+    ("admin-hooks", "modules register their doctor checks and setup steps", admin_hooks),
+    ("nginx-layout", "only the top level of ngx_hivemind uses nginx's API", nginx_layout),
     ("engines", "engines do not include each other", engines),
     ("circles", "no includes in circles", circles),
     ("calls", "rooms call down and not in circles", calls),

@@ -60,6 +60,12 @@ END
     printf "dns_plugins = {\n  'low': [],\n  'high': ['low'],\n}\n" >"$tree/modules/dns/meson.build"
     touch "$tree"/modules/dns/{low,high}/tests/meson.build "$tree/modules/dns/low/low.h"
     printf '#include "modules/dns/low/low.h"\n' >"$tree/modules/dns/high/high.h"
+    mkdir -p "$tree"/modules/doctor "$tree"/ngx_hivemind
+    printf "  '%s': [],\n" good doctor >"$tree/modules/meson.build"
+    printf "base_sources = files('low.c')\n" >"$tree/core/base/meson.build"
+    printf 'hm_doctor_run check_good;\n' >"$tree/modules/doctor/doctor.h"
+    printf '#include <ngx_core.h>\n' >"$tree/ngx_hivemind/ngx_hivemind.h"
+    printf '# The adapter\n' >"$tree/ngx_hivemind/README.md"
     printf '#!/bin/sh\nwhile ! true; do sleep 0.05; done\n' >"$tree/tests/wait.sh"
 }
 
@@ -92,6 +98,18 @@ planted floors core/base/up.c '#include "core/wire/high.h"\n'
 planted floors core/conf/up.c '#include "core/wire/high.h"\n'
 planted floors core/wire/beside.c '#include "high.h"\n'
 planted floors core/unknown/file.c 'int x;\n'
+planted floors modules/good/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted floors modules/lib/new/up.c '#include "modules/doctor/doctor.h"\n'
+planted floors ngx_hivemind/routing/up.c '#include "ngx_hivemind/ngx_hivemind.h"\n'
+planted upward modules/good/up.c '#include "modules/doctor/doctor.h"\n'
+planted build-files core/wire/meson.build "files('../base/low.c')\n"
+planted build-files core/wire/meson.build "static_library('wire', base_sources)\n"
+planted build-files modules/good/meson.build "static_library('shared', 'shared.c')\n"
+planted admin-hooks modules/good/checks.h 'void check_good(struct hm_doctor *doctor);\n'
+planted nginx-layout ngx_hivemind/ngx_table.c 'int x;\n'
+planted nginx-layout ngx_hivemind/routing/table.c 'ngx_int_t x;\n'
+planted nginx-layout ngx_hivemind/README.md '\x60moved.c\x60\n'
+planted nginx-layout ngx_hivemind/README.md "$(seq 100)"
 planted engines core/engine/swim.c '#include "core/engine/raft.h"\n'
 planted circles core/base/low.h '#include "core/base/other.h"\n'
 planted floors core/node/runtime/up.c '#include "core/node/member/member.h"\n'

@@ -15,6 +15,7 @@ NOW = [f"-I{ROOT}/core/include", f"-I{BUILD}/core/include"]
 GROWS = {"hm_module", "hm_module_event", "hm_module_instance", "hm_module_host", "hm_role_request",
          "hm_module_io", "hm_conf_node", "hm_cli_reply", "hm_dns_exchange", "hm_dns_filter",
          "hm_dns_filter_environment"}
+GROWS |= {"hm_admin"}  # the field that 1.1 appended is read only from modules of the current ABI
 
 
 def numbers():

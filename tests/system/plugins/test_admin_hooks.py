@@ -4,9 +4,12 @@ before `leave` (role_guard.c)."""
 
 import json
 import pathlib
+import re
+import shutil
 import subprocess
 
-from cluster import Cluster, free_ports, hivemind, main, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
+from paths import ROOT
 from test_modules import install
 
 
@@ -64,6 +67,41 @@ def test_doctor_checks():
         assert "\n" not in findings["guard-file"]["what"], report
         assert str(secret) in findings["key-file"]["what"], report
         assert {"check": "services", "what": "role=1 word=aha node=b"} in report["notes"], report
+
+
+def test_dns_and_nginx_register_their_checks():
+    """The checks come from their modules, and run in the documented order. The doctor reports a missing module."""
+    section = (ROOT / "docs/reference/doctor.md").read_text().split("\n## Checks")[1].split("\n## ")[0]
+    documented = re.findall(r"^\| `([\w-]+)`", section, re.M)
+    with Cluster() as cluster:
+        node = cluster.add("a", free_ports(1)[0], "control", "control: {bootstrap: true}\n")
+        program, modules = cluster.dir / "usr/bin/hivemind", cluster.dir / "usr/lib/hivemind/modules"
+        program.parent.mkdir(parents=True)
+        modules.mkdir(parents=True)
+        shutil.copy(HIVEMIND, program)
+
+        def examine_with(*names):
+            for name in names:
+                (modules / f"{name}.so").symlink_to(BUILD / f"modules/{name}.so")
+            result = subprocess.run([program, "doctor", "-c", node.file, "--format", "json"], capture_output=True,
+                                    env={**ENVIRONMENT, "HIVEMIND_MODULES": ""}, check=False, timeout=120)
+            return json.loads(result.stdout)
+        report = examine_with("auth", "control", "doctor", "log")
+        assert not [name for name in report["passed"] if name.startswith(("dns-", "nginx-"))], report
+        assert {"dns_admin", "nginx"} <= {row["check"] for row in report["skipped"]}, report
+        report = examine_with("dns_admin", "nginx")
+        failed = {row["check"] for row in report["findings"]}
+        assert report["passed"] == [name for name in documented if name not in failed], report
+
+
+def test_hooks_of_release_1_0_have_no_extension():
+    """hm_admin of ABI 12 ends before the field `internal`, so any bytes may follow."""
+    source = "#include <hivemind/admin.h>\nconst struct hm_admin hm_admin = {.abi = 12, .internal = (void *)8};"
+    with Cluster() as cluster:
+        subprocess.run([*install(cluster.dir), "-x", "c", "-", "-o", cluster.dir / "old.so"], check=True, input=source, text=True)
+        node = cluster.add("a", free_ports(1)[0], "control", "control: {bootstrap: true}\n")
+        result = hivemind("doctor", "-c", node.file, "--format", "json", env={"HIVEMIND_MODULES": str(cluster.dir)})
+        assert "configuration" in json.loads(result.stdout)["passed"], result
 
 
 def test_check_before_leave():
