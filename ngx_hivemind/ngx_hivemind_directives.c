@@ -25,9 +25,10 @@ struct directive {
 /* Logs an invalid argument. `takes` describes what the directive expects. */
 static char *refuse_argument(ngx_conf_t *cf, const char *takes, const ngx_str_t *argument)
 {
-    HM_LOCAL(hm_buf, shown);
-    hm_hide_secrets(&shown, (const char *)argument->data);
-    ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "%s, not \"%*s\"", takes, shown.size, shown.data);
+    HM_LOCAL(hm_buf, redacted);
+    hm_hide_secrets(&redacted, (const char *)argument->data);
+    ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "%s, not \"%*s\"", takes, redacted.size,
+                       redacted.data);
     return NGX_CONF_ERROR;
 }
 
@@ -311,14 +312,14 @@ static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)
         }
         return result;
     }
-    HM_LOCAL(hm_buf, shown);
-    hm_hide_secrets(&shown, name);
+    HM_LOCAL(hm_buf, redacted);
+    hm_hide_secrets(&redacted, name);
     ngx_conf_log_error(
         NGX_LOG_EMERG, cf, 0,
         nearest ? "unknown directive \"%*s\" in \"hivemind\", did you mean \"%s\"?"
                 : "unknown directive \"%*s\" in \"hivemind\", expected key_file, token_file, "
                   "join, listen, advertise, public_address, state, name, sites or socket",
-        shown.size, shown.data, nearest);
+        redacted.size, redacted.data, nearest);
     return NGX_CONF_ERROR;
 }
 

@@ -19,7 +19,7 @@
 #define SILENT_RETRANSMITS 4
 #define SILENT_PROBES      3
 
-#define SHOWN_MAX 1024u /* size of the worker's cache of formatted addresses */
+#define ADDRESS_CACHE_SIZE 1024u /* size of the worker's cache of formatted addresses */
 
 static struct sockaddr_in nowhere = {.sin_family = AF_INET};
 ngx_addr_t ngx_hivemind_nobody = {(struct sockaddr *)&nowhere, sizeof nowhere,
@@ -132,18 +132,18 @@ bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_s
 /* Sets the connection's address and name, allocated from the request pool because nginx retains
  * them. "keepalive" matches connections by the bytes of the address, so bytes that the kernel
  * ignores hold the kind of the connection. */
-static ngx_int_t show_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_peer *peer,
-                               const struct hm_addr *addr)
+static ngx_int_t format_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_peer *peer,
+                                 const struct hm_addr *addr)
 {
-    static struct shown {
+    static struct formatted_address {
         struct hm_addr addr;
         struct sockaddr_in6 socket; /* large enough for a sockaddr_in, too */
         socklen_t socket_size;
         ngx_str_t name;
         char text[HM_ADDR_TEXT_BYTES];
-    } recent[SHOWN_MAX];
-    struct shown *known = &recent[hm_hash_addr(addr) % SHOWN_MAX];
-    struct shown *own = ngx_palloc(peer->pool, sizeof *own);
+    } recent[ADDRESS_CACHE_SIZE];
+    struct formatted_address *known = &recent[hm_hash_addr(addr) % ADDRESS_CACHE_SIZE];
+    struct formatted_address *own = ngx_palloc(peer->pool, sizeof *own);
     if (own == NULL) {
         return NGX_ERROR;
     }
@@ -203,7 +203,7 @@ enum hm_status ngx_hivemind_choose(struct ngx_hivemind_peer *peer, struct hm_tab
         return status;
     }
     ngx_hivemind_begin_try(peer);
-    if (show_endpoint(peer->pc, peer, &out->addr) != NGX_OK) {
+    if (format_endpoint(peer->pc, peer, &out->addr) != NGX_OK) {
         ngx_hivemind_end_try(peer, HM_BALANCE_UNTRIED);
         return HM_IO;
     }
@@ -278,7 +278,7 @@ static bool is_out_of_rotation(const struct ngx_hivemind_peer *peer)
                                    ngx_current_msec));
 }
 
-void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, bool reads)
+void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connected, bool reads)
 {
     const struct hm_table_details table = hm_table_details(&ngx_hivemind_table);
     ngx_connection_t *connection = peer->pc->connection;

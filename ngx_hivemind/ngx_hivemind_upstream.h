@@ -100,6 +100,6 @@ bool ngx_hivemind_is_late(const struct ngx_hivemind_peer *peer);
  * is unresponsive, or if close=failing applies. `proxy_next_upstream` then decides whether to
  * retry. Suspicion alone never aborts an attempt. `reads` is true if nginx is waiting for the
  * response. */
-void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, bool reads);
+void ngx_hivemind_check_attempt(struct ngx_hivemind_peer *peer, bool is_connected, bool reads);
 
 #pragma GCC visibility pop

@@ -145,7 +145,7 @@ static void follow_path_route(struct request *request)
 }
 
 /* Wakes a waiting request if an endpoint may be available, or the wait has expired. */
-static void look_for_endpoint(struct ngx_hivemind_peer *peer)
+static void wake_waiting_request(struct ngx_hivemind_peer *peer)
 {
     ngx_connection_t *connection = peer->pc->connection;
     if (connection->write->timer_set) { /* the timer of `proxy_connect_timeout` */
@@ -331,7 +331,7 @@ static void watch_request(struct ngx_hivemind_peer *peer)
     const struct request *request = (struct request *)peer;
     const ngx_http_upstream_t *upstream = request->upstream;
     if (peer->waits) {
-        look_for_endpoint(peer);
+        wake_waiting_request(peer);
         return;
     }
     ngx_msec_t timeout = request->conf->websocket_timeout;
@@ -342,8 +342,8 @@ static void watch_request(struct ngx_hivemind_peer *peer)
     if (peer->target.router.counts && upstream->state->header_time != (ngx_msec_t)-1) {
         hm_balance_streams(&ngx_hivemind_balance, &peer->tries);
     }
-    ngx_hivemind_look_after(peer, is_connected(request),
-                            upstream->request_body_sent || upstream->header_sent);
+    ngx_hivemind_check_attempt(peer, is_connected(request),
+                               upstream->request_body_sent || upstream->header_sent);
 }
 
 /* ---- the end of a try ---- */

@@ -14,9 +14,9 @@
  * pages from search engines. */
 static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
-    bool shown = data == 0 && (!hm_table_details(&ngx_hivemind_table).current ||
-                               ngx_hivemind_find_site(r->headers_in.server)->status == HM_OK);
-    *v = (ngx_http_variable_value_t){.len = shown ? r->headers_in.server.len & 0xfffffff : 0,
+    bool has_value = data == 0 && (!hm_table_details(&ngx_hivemind_table).current ||
+                                   ngx_hivemind_find_site(r->headers_in.server)->status == HM_OK);
+    *v = (ngx_http_variable_value_t){.len = has_value ? r->headers_in.server.len & 0xfffffff : 0,
                                      .valid = 1,
                                      .data = r->headers_in.server.data};
     return NGX_OK;

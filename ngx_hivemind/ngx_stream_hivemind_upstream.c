@@ -72,7 +72,7 @@ static void watch_session(struct ngx_hivemind_peer *peer)
     if (is_connected && peer->pc->type == SOCK_DGRAM && peer->pc->connection->read->error) {
         ngx_add_timer(peer->pc->connection->read, 0);
     }
-    ngx_hivemind_look_after(peer, is_connected, is_connected);
+    ngx_hivemind_check_attempt(peer, is_connected, is_connected);
 }
 
 /* TLS sessions are not reused with `proxy_ssl`. */

@@ -32,27 +32,27 @@ static bool is_bidi_control(int32_t point)
            (point >= 0x202a && point <= 0x202e) || (point >= 0x2066 && point <= 0x2069);
 }
 
-static size_t character_size(struct hm_bytes text, bool is_shown)
+static size_t character_size(struct hm_bytes text, bool must_be_printable)
 {
     size_t size = 1;
     int32_t point = next_character(text.data, text.size, &size);
     bool is_control = point < 0x20 || (point >= 0x7f && point <= 0x9f);
-    return is_control || (is_shown && is_bidi_control(point)) ? 0 : size;
+    return is_control || (must_be_printable && is_bidi_control(point)) ? 0 : size;
 }
 
-static bool has_characters(struct hm_bytes text, bool are_shown)
+static bool has_characters(struct hm_bytes text, bool must_be_printable)
 {
     size_t size = 1;
     for (size_t at = 0; at < text.size && size > 0; at += size) {
         bool is_ascii = text.data[at] >= 0x20 && text.data[at] < 0x7f;
-        size = is_ascii
-                   ? 1
-                   : character_size((struct hm_bytes){text.data + at, text.size - at}, are_shown);
+        size = is_ascii ? 1
+                        : character_size((struct hm_bytes){text.data + at, text.size - at},
+                                         must_be_printable);
     }
     return size > 0;
 }
 
-size_t hm_utf8_shown_size(struct hm_bytes text)
+size_t hm_utf8_printable_size(struct hm_bytes text)
 {
     return character_size(text, true);
 }
@@ -62,7 +62,7 @@ bool hm_utf8_is_plain(struct hm_bytes text)
     return has_characters(text, false);
 }
 
-bool hm_utf8_is_shown(struct hm_bytes text)
+bool hm_utf8_is_printable(struct hm_bytes text)
 {
     return has_characters(text, true);
 }
@@ -72,7 +72,7 @@ void hm_utf8_make_plain(void *text, size_t size)
     uint8_t *data = text;
     size_t at = 0;
     while (at < size) {
-        size_t plain = hm_utf8_shown_size((struct hm_bytes){data + at, size - at});
+        size_t plain = hm_utf8_printable_size((struct hm_bytes){data + at, size - at});
         if (plain == 0) {
             data[at] = '?';
         }
@@ -86,7 +86,7 @@ void hm_utf8_show_json(struct hm_buf *out, struct hm_bytes json)
     for (size_t at = 0, size = 1; at < json.size; at += size, size = 1) {
         struct hm_bytes rest = {json.data + at, json.size - at};
         int32_t point = *rest.data < 0x7f ? -1 : next_character(rest.data, rest.size, &size);
-        if (point > 0 && hm_utf8_shown_size(rest) == 0) {
+        if (point > 0 && hm_utf8_printable_size(rest) == 0) {
             hm_buf_append(out, json.data + done, at - done);
             hm_buf_printf(out, "\\u%04x", (unsigned)point);
             done = at + size;

@@ -5,11 +5,11 @@
 
 /* Like hm_utf8_is_plain, but also rejects bidirectional control characters, which can make a
  * line display misleadingly. hm_utf8_is_plain accepts them because logs store such names. */
-bool hm_utf8_is_shown(struct hm_bytes text);
+bool hm_utf8_is_printable(struct hm_bytes text);
 
 /* Returns the size in bytes of the first character, or 0 if it is unsafe to display. `text` must
  * not be empty. */
-size_t hm_utf8_shown_size(struct hm_bytes text);
+size_t hm_utf8_printable_size(struct hm_bytes text);
 
 /* Replaces each byte that is unsafe to display with a question mark. */
 void hm_utf8_make_plain(void *text, size_t size);

@@ -23,7 +23,7 @@ bool hm_may_declare(const struct hm_given *given)
     if (geteuid() != 0 || !hm_systemd_runs()) {
         return false;
     }
-    hm_unit_look(UNIT, &unit);
+    hm_unit_query(UNIT, &unit);
     return getsockopt(given->client.control.fd, SOL_SOCKET, SO_PEERCRED, &listener, &size) == 0 &&
            unit.pid != 0 && listener.pid == unit.pid;
 }

@@ -43,7 +43,7 @@ static void print_json_item(const struct hm_log_item *item, const char *when)
 static void print_escaped(struct hm_bytes data)
 {
     for (size_t at = 0; at < data.size;) {
-        size_t size = hm_utf8_shown_size((struct hm_bytes){data.data + at, data.size - at});
+        size_t size = hm_utf8_printable_size((struct hm_bytes){data.data + at, data.size - at});
         if (size == 0 || data.data[at] == '\\') {
             printf("\\x%02x", data.data[at++]);
         } else {

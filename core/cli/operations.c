@@ -228,7 +228,7 @@ static int run_control_status(struct hm_given *given)
 /* ---- the commands ---- */
 
 /* clang-format off */
-#define HM_OPERATION(operation, asks, answers, ...)                                               \
+#define HM_OPERATION(operation, request_message, reply_kind, ...)                                               \
     static const struct argp_option operation##_options[] = {__VA_ARGS__ {0}};
 #define HM_ARGUMENT(...)
 #define HM_OPTION(name, letter, value, type, help, ...) {#name, letter, value, 0, help, 0},
@@ -238,9 +238,9 @@ static int run_control_status(struct hm_given *given)
 #define HM_ROUTE(...)
 #include "core/show/operations.def"
 
-#define HM_OPERATION(operation, asks, answers, ...)                                               \
+#define HM_OPERATION(operation, request_message, reply_kind, ...)                                               \
     static const struct hm_operation operation##_operation = {                                    \
-        asks, HM_MSG_##answers, (const struct hm_conf_key[]){__VA_ARGS__ {0}}};
+        request_message, HM_MSG_##reply_kind, (const struct hm_conf_key[]){__VA_ARGS__ {0}}};
 #define HM_ARGUMENT(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
 #define HM_OPTION(name, letter, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
 #define HM_QUERY(...)

@@ -27,21 +27,21 @@ bool hm_prompt_confirm(const struct hm_given *given)
     return true;
 }
 
-static struct termios shown; /* the original terminal settings, for the signal handler */
+static struct termios saved_terminal; /* the original terminal settings, for the signal handler */
 
 /* Restores the terminal's echo, which not every shell does after an interrupted command. */
 static void on_end(int signal)
 {
-    (void)tcsetattr(STDIN_FILENO, TCSANOW, &shown);
+    (void)tcsetattr(STDIN_FILENO, TCSANOW, &saved_terminal);
     (void)raise(signal);
 }
 
 bool hm_prompt_read_secret(const char *what, char *out, size_t size)
 {
     const struct sigaction end = {.sa_handler = on_end, .sa_flags = (int)SA_RESETHAND};
-    bool types = tcgetattr(STDIN_FILENO, &shown) == 0;
+    bool types = tcgetattr(STDIN_FILENO, &saved_terminal) == 0;
     if (types) {
-        struct termios hidden = shown;
+        struct termios hidden = saved_terminal;
         hidden.c_lflag &= ~(tcflag_t)ECHO;
         (void)sigaction(SIGINT, &end, NULL);
         (void)sigaction(SIGTERM, &end, NULL);
@@ -50,7 +50,7 @@ bool hm_prompt_read_secret(const char *what, char *out, size_t size)
     }
     bool taken = fgets(out, (int)size, stdin) != NULL;
     if (types) {
-        (void)tcsetattr(STDIN_FILENO, TCSANOW, &shown);
+        (void)tcsetattr(STDIN_FILENO, TCSANOW, &saved_terminal);
         fputc('\n', stderr);
     }
     if (!taken) {

@@ -94,16 +94,17 @@ const char *hm_conf_quote(const char *text, char out[HM_CONF_QUOTED_BYTES])
     hm_hide_secrets(&safe, text);
     char *at = hm_buf_text(&safe);
     size_t size = safe.size;
-    size_t shown = hm_min(size, QUOTED_BYTES_MAX);
-    while (shown < size && shown > 0 && ((uint8_t)at[shown] & 0xc0u) == 0x80u) {
-        shown--; /* do not split a character */
+    size_t quoted_size = hm_min(size, QUOTED_BYTES_MAX);
+    while (quoted_size < size && quoted_size > 0 && ((uint8_t)at[quoted_size] & 0xc0u) == 0x80u) {
+        quoted_size--; /* do not split a character */
     }
-    for (size_t i = 0; i < shown; i++) {
+    for (size_t i = 0; i < quoted_size; i++) {
         uint8_t byte = (uint8_t)at[i];
         /* U+0080 to U+009F, encoded as 0xc2 0x80 to 0xc2 0x9f, are control characters too. */
         bool second = i > 0 && (uint8_t)at[i - 1] == 0xc2u && byte < 0xa0u;
         at[i] = byte < 0x20u || byte == 0x7fu || second ? '?' : at[i];
     }
-    snprintf(out, HM_CONF_QUOTED_BYTES, "'%.*s%s'", (int)shown, at, shown < size ? "..." : "");
+    snprintf(out, HM_CONF_QUOTED_BYTES, "'%.*s%s'", (int)quoted_size, at,
+             quoted_size < size ? "..." : "");
     return out;
 }

@@ -23,11 +23,11 @@ size_t hm_conf_distance(const char *a, const char *b)
     for (size_t i = 1; i <= a_size; i++) {
         row[0] = i;
         for (size_t j = 1; j <= b_size; j++) {
-            int here = tolower((unsigned char)a[i - 1]);
-            int there = tolower((unsigned char)b[j - 1]);
-            row[j] = hm_min(hm_min(above[j], row[j - 1]) + 1, above[j - 1] + (here != there));
-            if (i > 1 && j > 1 && here == tolower((unsigned char)b[j - 2]) &&
-                there == tolower((unsigned char)a[i - 2])) {
+            int char_a = tolower((unsigned char)a[i - 1]);
+            int char_b = tolower((unsigned char)b[j - 1]);
+            row[j] = hm_min(hm_min(above[j], row[j - 1]) + 1, above[j - 1] + (char_a != char_b));
+            if (i > 1 && j > 1 && char_a == tolower((unsigned char)b[j - 2]) &&
+                char_b == tolower((unsigned char)a[i - 2])) {
                 row[j] = hm_min(row[j], before[j - 2] + 1);
             }
         }

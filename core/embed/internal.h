@@ -92,7 +92,7 @@ struct hivemind_participant {
 
     /* Requests that wait for a commit on this leader. `peer` is the requester, possibly this
      * server, and `user` is the requester's call id. */
-    struct hm_calls asks;
+    struct hm_calls pending_requests;
     struct embed_change changes[EMBED_CHANGES_MAX];
     size_t change_count;
     hm_ms changes_at; /* when to try the next membership change; HM_NEVER: none is waiting */

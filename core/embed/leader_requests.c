@@ -6,7 +6,7 @@
 
 /* Retry interval for a membership change that cannot start yet, or for promoting a lagging
  * learner. */
-#define LOOK_MS 50u
+#define RETRY_INTERVAL_MS 50u
 
 /* ---- responses ---- */
 
@@ -35,13 +35,13 @@ static void refuse_call(struct hivemind_participant *participant, const struct h
 void embed_answer(struct hivemind_participant *participant, uint64_t token, enum hm_status status,
                   uint64_t index, struct hm_bytes reason)
 {
-    const struct hm_call *ask = hm_calls_find(&participant->asks, token);
-    if (!ask) {
+    const struct hm_call *pending = hm_calls_find(&participant->pending_requests, token);
+    if (!pending) {
         return;
     }
-    struct hm_peer to = ask->peer;
-    uint64_t call = ask->user;
-    hm_calls_remove(&participant->asks, token);
+    struct hm_peer to = pending->peer;
+    uint64_t call = pending->user;
+    hm_calls_remove(&participant->pending_requests, token);
     if (status == HM_NOT_LEADER) {
         refuse_call(participant, &to, call, status);
     } else {
@@ -77,9 +77,9 @@ static enum hm_status propose_request(struct hivemind_participant *participant,
 static bool is_known(const struct hivemind_participant *participant, const struct hm_peer *from,
                      uint64_t call)
 {
-    for (size_t i = 0; i < participant->asks.count; i++) {
-        const struct hm_call *ask = hm_calls_at(&participant->asks, i);
-        if (ask->user == call && hm_id_equal(&ask->peer.id, &from->id)) {
+    for (size_t i = 0; i < participant->pending_requests.count; i++) {
+        const struct hm_call *pending = hm_calls_at(&participant->pending_requests, i);
+        if (pending->user == call && hm_id_equal(&pending->peer.id, &from->id)) {
             return true;
         }
     }
@@ -118,20 +118,21 @@ enum hm_status embed_handle_request(struct hivemind_participant *participant,
     if (request->kind == HM_MSG_participant_change && is_known(participant, from, call)) {
         return HM_OK;
     }
-    if (participant->asks.count >= REQUESTS_MAX) {
+    if (participant->pending_requests.count >= REQUESTS_MAX) {
         return HM_FULL;
     }
-    struct hm_call *ask = hm_calls_add(&participant->asks, 0, call, HM_NEVER);
-    ask->peer = *from;
+    struct hm_call *pending = hm_calls_add(&participant->pending_requests, 0, call, HM_NEVER);
+    pending->peer = *from;
     if (request->kind == HM_MSG_submit) {
-        status = propose_request(participant, &request->submit, ask->id);
+        status = propose_request(participant, &request->submit, pending->id);
     } else if (request->kind == HM_MSG_participant_read) {
-        status = hm_participant_read(participant->log_end, embed_now(participant->server), ask->id);
+        status =
+            hm_participant_read(participant->log_end, embed_now(participant->server), pending->id);
     } else {
-        status = queue_change(participant, &request->participant_change, ask->id);
+        status = queue_change(participant, &request->participant_change, pending->id);
     }
     if (status != HM_OK) {
-        hm_calls_remove(&participant->asks, ask->id);
+        hm_calls_remove(&participant->pending_requests, pending->id);
     }
     return status;
 }
@@ -181,7 +182,7 @@ static bool begin_change(struct hivemind_participant *participant)
     } else if (status == HM_OK) {
         pop_change(participant, HM_OK, "");
     } else if (status == HM_BUSY || status == HM_NOT_READY) {
-        participant->changes_at = embed_now(participant->server) + LOOK_MS;
+        participant->changes_at = embed_now(participant->server) + RETRY_INTERVAL_MS;
         return false;
     } else if (status == HM_EXISTS || (status == HM_NOT_FOUND && removes)) {
         pop_change(participant, HM_OK, "no change was needed");
@@ -214,7 +215,7 @@ static bool promote_learner(struct hivemind_participant *participant)
             return true;
         }
     }
-    participant->changes_at = learners ? now + LOOK_MS : HM_NEVER;
+    participant->changes_at = learners ? now + RETRY_INTERVAL_MS : HM_NEVER;
     return false;
 }
 

@@ -274,10 +274,10 @@ enum hm_status hivemind_names_list(struct hivemind_names *names, const char *pre
                                    bool (*visit)(void *context, const struct hivemind_name *name),
                                    void *context)
 {
-    struct visit look = {bytes_of(prefix), visit, context};
+    struct visit visitor = {bytes_of(prefix), visit, context};
     enum hm_status status = embed_check_started(names->participant);
     if (status == HM_OK) {
-        names_map_walk(&names->registry.map, look.prefix, visit_entry, &look);
+        names_map_walk(&names->registry.map, visitor.prefix, visit_entry, &visitor);
     }
     return status;
 }

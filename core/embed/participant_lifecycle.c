@@ -540,7 +540,7 @@ void embed_participant_free(struct hivemind_participant *participant)
         participant->closed(participant->context);
     }
     hm_bytes_free(participant->snapshot);
-    hm_calls_fini(&participant->asks);
+    hm_calls_fini(&participant->pending_requests);
     hm_free(participant->watches);
     hm_buf_fini(&participant->taken);
     hm_free(participant);

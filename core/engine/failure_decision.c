@@ -34,15 +34,15 @@
 #define UNSETTLED_ROUNDS                                                     \
     8u /* rounds for which decisions wait for an undecided, disputed inquiry \
         */
-#define REPORT_AGAIN_MS 1000u
-#define LOOK_MS         50u /* interval between two ticks */
+#define REPORT_AGAIN_MS  1000u
+#define TICK_INTERVAL_MS 50u /* interval between two ticks */
 /* Maximum suspicions relayed per inquiry. More would not shorten the observers' timeouts. */
 #define RELAYED_MAX 4u
 
 /* An observer's response about the target. */
 enum {
     QUERIED, /* no response yet */
-    LOOKING, /* the observer is probing the target */
+    PROBING, /* the observer is probing the target */
     ALIVE,
     GONE,
     SILENT /* the observer timed out */
@@ -131,7 +131,7 @@ static bool is_one_family(const struct hm_failure_decision_inquiry *inquiry, boo
     const struct hm_id *first = NULL;
     bool is_any = false;
     HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
-        if (voice->response != GONE && !(or_may && voice->response <= LOOKING)) {
+        if (voice->response != GONE && !(or_may && voice->response <= PROBING)) {
             continue;
         }
         bool is_known = !hm_id_is_none(&voice->family);
@@ -177,7 +177,7 @@ static void query_observer(struct hm_failure_decision *decision, hm_ms now,
     struct hm_failure_decision_voice *voice = make_room(inquiry);
     if (voice) {
         *voice = (struct hm_failure_decision_voice){
-            .peer = *peer, .response = spoke ? LOOKING : QUERIED, .at = now};
+            .peer = *peer, .response = spoke ? PROBING : QUERIED, .at = now};
         const struct hm_failure_decision_config *config = &decision->config;
         voice->has_family =
             config->family && config->family(config->context, &peer->id, &voice->family);
@@ -417,7 +417,7 @@ static void handle_suspect(struct hm_failure_decision *decision, hm_ms now,
     }
     inquiry->doubted = true;
     if (voice) {
-        voice->response = voice->response == GONE ? GONE : LOOKING;
+        voice->response = voice->response == GONE ? GONE : PROBING;
         voice->at = now; /* the observer itself is alive */
     }
     if (!suspect->suspected || inquiry->relayed >= RELAYED_MAX) {
@@ -460,7 +460,7 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
         end_grace(inquiry, HM_FAILURE_GRACE_UNUSED); /* the next pause gets a full period */
     }
     if (count_voices(inquiry, GONE) + count_voices(inquiry, QUERIED) +
-            count_voices(inquiry, LOOKING) ==
+            count_voices(inquiry, PROBING) ==
         0) {
         close_inquiry(decision, inquiry);
     }
@@ -533,7 +533,7 @@ static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_
         hm_ms limit = voice->response == GONE ? VOICE_MS : ANSWER_MS;
         bool silent = voice->response != ALIVE && now >= voice->at + limit;
         bool wordless = doubted && voice->response == QUERIED && now >= voice->at + CONFIRM_MS;
-        bool satisfied = found && voice->response == LOOKING;
+        bool satisfied = found && voice->response == PROBING;
         if (voice->response == SILENT || satisfied || (!silent && !wordless)) {
             continue;
         }
@@ -581,7 +581,7 @@ void hm_failure_decision_tick(struct hm_failure_decision *decision, hm_ms now)
         hm_ms next = decision->inquiries[i].next_at;
         decision->tick_at = hm_min(next, decision->tick_at);
     }
-    decision->tick_at = hm_max(decision->tick_at, now + LOOK_MS);
+    decision->tick_at = hm_max(decision->tick_at, now + TICK_INTERVAL_MS);
     check_inquiries(decision, now);
 }
 
@@ -599,7 +599,7 @@ static bool is_between_watermarks(const struct hm_failure_decision_inquiry *inqu
 {
     size_t least = inquiry->voice_count < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
     return is_new_doubt(inquiry) &&
-           count_voices(inquiry, LOOKING) + count_voices(inquiry, GONE) >= least;
+           count_voices(inquiry, PROBING) + count_voices(inquiry, GONE) >= least;
 }
 
 /* Returns true if the pending decisions should wait for more. In a mass failure, the first

@@ -105,8 +105,9 @@ static bool is_nearer(const struct hm_partial_view *slice, uint32_t side, const 
                       uint64_t hash, const struct hm_peer *other)
 {
     uint64_t here = ring_distance(slice, side, hash);
-    uint64_t there = ring_distance(slice, side, hm_ring_hash(&other->id));
-    return here != there ? here < there : (hm_id_compare(id, &other->id) < 0) == (side % 2 == 0);
+    uint64_t other_distance = ring_distance(slice, side, hm_ring_hash(&other->id));
+    return here != other_distance ? here < other_distance
+                                  : (hm_id_compare(id, &other->id) < 0) == (side % 2 == 0);
 }
 
 static uint64_t wanted_count(const struct hm_partial_view *slice)
@@ -340,17 +341,18 @@ bool hm_partial_view_reach(struct hm_partial_view *slice, hm_ms now, uint64_t po
 bool hm_partial_view_input(struct hm_partial_view *slice, hm_ms now, const struct hm_peer *from,
                            const struct hm_message *message)
 {
-    const struct hm_neighbors_reply *tell = &message->neighbors_reply;
+    const struct hm_neighbors_reply *reply = &message->neighbors_reply;
     if (message->kind != HM_MSG_neighbors_reply || !slice->started ||
-        tell->ring >= slice->config.rings || tell->position < slice->position) {
+        reply->ring >= slice->config.rings || reply->position < slice->position) {
         return false; /* a stale response; the request will be retried */
     }
-    struct hm_partial_view_on_reply reported = {.position = tell->position,
-                                                .side = (uint8_t)(2 * tell->ring + !tell->forward),
+    struct hm_partial_view_on_reply reported = {.position = reply->position,
+                                                .side =
+                                                    (uint8_t)(2 * reply->ring + !reply->forward),
                                                 .after = from->id};
-    for (uint32_t i = 0; i < tell->members_count && reported.count < HM_RINGS_DEPTH; i++) {
+    for (uint32_t i = 0; i < reply->members_count && reported.count < HM_RINGS_DEPTH; i++) {
         reported.peers[reported.count++] =
-            (struct hm_peer){tell->members[i].id, tell->members[i].addr};
+            (struct hm_peer){reply->members[i].id, reply->members[i].addr};
     }
     if (reported.position > slice->position) {
         if (slice->reported_count < REPLIES_MAX) {

@@ -466,10 +466,10 @@ void raft_on_append_without_disk(struct hm_raft *raft, const struct hm_peer *fro
     raft_step_down(raft, append->term);
     uint64_t last = append->prev_index + append->entries_count;
     if (append->entries_count == 0) {
-        struct hm_message ask =
+        struct hm_message request =
             HM_MSG(append_reply, .log = raft->config.log, .term = raft->term, .accepted = true,
                    .match = raft->commit, .generation = raft->generation);
-        hm_outbox_send(&raft->outbox, from, &ask);
+        hm_outbox_send(&raft->outbox, from, &request);
     } else if (append->prev_index == raft->commit && last <= append->commit &&
                append->prev_term == raft_log_term_at(&raft->log, raft->commit) &&
                append_entries(raft, append) == HM_OK) {

@@ -720,7 +720,7 @@ static void ping_soon(struct hm_swim *swim, hm_ms now, struct hm_swim_member *me
     }
 }
 
-void hm_swim_look(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
+void hm_swim_probe_now(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
 {
     struct hm_swim_member *member = hm_swim_find(swim, id);
     bool settled =

@@ -147,7 +147,7 @@ enum hm_status hm_swim_input(struct hm_swim *swim, hm_ms now, const struct hm_pe
 
 /* Probes a node immediately after a connection to it was reset or failed, or adds a ping to the
  * running probe. An on-path attacker can forge a reset, so only the probe's result is used. */
-void hm_swim_look(struct hm_swim *swim, hm_ms now, const struct hm_id *id);
+void hm_swim_probe_now(struct hm_swim *swim, hm_ms now, const struct hm_id *id);
 /* Reports that the node's machine refused a ping, because nothing listens on its UDP or TCP
  * port. At most one refusal is counted per ping, and HM_SWIM_REFUSALS in quick succession
  * indicate a crash. An on-path attacker can forge refusals, so they must span enough time for an

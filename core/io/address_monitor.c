@@ -21,8 +21,9 @@
 #define CHANGED_MS    300u /* delay after a change of addresses, since routes follow the address */
 /* Delay before leaving a lost address, since a renewed lease may remove the address for a
  * moment. */
-#define LOST_MS    1000u
-#define LOOK_MS    1000u /* polling interval without an address; route changes are not reported */
+#define LOST_MS 1000u
+#define POLL_INTERVAL_MS \
+    1000u /* polling interval without an address; route changes are not reported */
 #define JOINING_MS 2000u
 #define SELDOM_MS  5000u
 #define WHY_BYTES  256
@@ -40,7 +41,7 @@ struct hm_address_monitor {
     hm_ms routes_at; /* time of the last lookup */
     int watch_fd;
     struct hm_watch *watch; /* watches for address changes; NULL: unavailable, so the timer polls */
-    struct hm_timer *look;
+    struct hm_timer *check_timer;
     struct hm_timer *restart;
     struct hm_daemon *daemon; /* the running daemon; NULL: there is no suitable address */
     struct hm_standby *standby;
@@ -54,22 +55,22 @@ struct hm_address_monitor {
 };
 
 __attribute__((format(printf, 3, 4))) static void
-log_line(struct hm_address_monitor *roaming, enum hm_log_level level, const char *format, ...)
+log_line(struct hm_address_monitor *monitor, enum hm_log_level level, const char *format, ...)
 {
     char line[512];
     HM_FORMAT(line, format);
-    if (level <= roaming->log_level) {
-        roaming->config.events.log(roaming->config.events.context, level, hm_bytes_of_text(line));
+    if (level <= monitor->log_level) {
+        monitor->config.events.log(monitor->config.events.context, level, hm_bytes_of_text(line));
     }
 }
 
 /* ---- the machine's network state ---- */
 
 /* Returns true if the cluster has other members, which an address change would affect. */
-static bool has_company(const struct hm_address_monitor *roaming)
+static bool has_company(const struct hm_address_monitor *monitor)
 {
-    const struct hm_node *node = hm_address_monitor_node(roaming);
-    return node && roaming->ready && hm_node_view(node)->total > 1;
+    const struct hm_node *node = hm_address_monitor_node(monitor);
+    return node && monitor->ready && hm_node_view(node)->total > 1;
 }
 
 struct knowledge {
@@ -78,22 +79,22 @@ struct knowledge {
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
 };
 
-static void gather_interfaces(const struct hm_address_monitor *roaming, bool here,
+static void gather_interfaces(const struct hm_address_monitor *monitor, bool here,
                               struct knowledge *out)
 {
-    const struct hm_address_monitor_config *config = &roaming->config;
-    bool adopts = roaming->adopted.udp > 0;
+    const struct hm_address_monitor_config *config = &monitor->config;
+    bool adopts = monitor->adopted.udp > 0;
     struct hm_address_inputs *details = &out->details;
     *details = (struct hm_address_inputs){
         .advertise = config->advertise,
-        .family = adopts ? hm_socket_family(roaming->adopted.udp) : 0,
+        .family = adopts ? hm_socket_family(monitor->adopted.udp) : 0,
         .joins = config->join_count > 0,
         .on_loopback = hm_join_routes_on_loopback(config->join, config->join_count),
         .peers = out->peers,
-        .last = !roaming->daemon                               ? roaming->last
-                : roaming->own.kind <= HM_ADDRESS_SOURCE_SPARE ? (struct hm_addr){0}
-                                                               : roaming->own.addr,
-        .free = roaming->daemon && here && !has_company(roaming),
+        .last = !monitor->daemon                               ? monitor->last
+                : monitor->own.kind <= HM_ADDRESS_SOURCE_SPARE ? (struct hm_addr){0}
+                                                               : monitor->own.addr,
+        .free = monitor->daemon && here && !has_company(monitor),
         .links = out->links,
     };
     if (!hm_addr_is_none(&details->advertise)) {
@@ -101,7 +102,7 @@ static void gather_interfaces(const struct hm_address_monitor *roaming, bool her
         details->advertise_here = adopts || hm_route_is_own(&details->advertise);
         return;
     }
-    details->peer_count = hm_join_routes_list(roaming->routes, out->peers);
+    details->peer_count = hm_join_routes_list(monitor->routes, out->peers);
     details->link_count = hm_route_link_addrs(out->links);
     for (size_t i = 0; i < details->link_count;
          i++) { /* never prefer the previous address on a virtual interface */
@@ -125,35 +126,35 @@ static struct hm_addr last_address(const char *data)
 
 static void on_log(void *context, enum hm_log_level level, struct hm_bytes line)
 {
-    struct hm_address_monitor *roaming = context;
-    roaming->config.events.log(roaming->config.events.context, level, line);
+    struct hm_address_monitor *monitor = context;
+    monitor->config.events.log(monitor->config.events.context, level, line);
 }
 
 static void on_ready(void *context)
 {
-    struct hm_address_monitor *roaming = context;
-    roaming->ready = true;
-    roaming->config.events.ready(roaming->config.events.context);
+    struct hm_address_monitor *monitor = context;
+    monitor->ready = true;
+    monitor->config.events.ready(monitor->config.events.context);
 }
 
 static void on_waiting(void *context, struct hm_bytes text)
 {
-    const struct hm_address_monitor *roaming = context;
-    if (roaming->config.events.waiting) {
-        roaming->config.events.waiting(roaming->config.events.context, text);
+    const struct hm_address_monitor *monitor = context;
+    if (monitor->config.events.waiting) {
+        monitor->config.events.waiting(monitor->config.events.context, text);
     }
 }
 
 static void on_stopped(void *context, enum hm_status status)
 {
-    struct hm_address_monitor *roaming = context;
+    struct hm_address_monitor *monitor = context;
     /* HM_CONFLICT: the node has discarded its ID or its unverified state, and must restart. */
-    if (!roaming->stopping && (status == HM_CONFLICT || (roaming->moving && status == HM_OK))) {
-        hm_timer_set(roaming->restart,
+    if (!monitor->stopping && (status == HM_CONFLICT || (monitor->moving && status == HM_OK))) {
+        hm_timer_set(monitor->restart,
                      0); /* restart from the loop, outside the daemon's callback */
     } else {
-        roaming->stopping = true;
-        roaming->config.events.stopped(roaming->config.events.context, status, "");
+        monitor->stopping = true;
+        monitor->config.events.stopped(monitor->config.events.context, status, "");
     }
 }
 
@@ -162,11 +163,11 @@ static int copy_of(int fd)
     return fd >= 0 ? fcntl(fd, F_DUPFD_CLOEXEC, 3) : -1;
 }
 
-static enum hm_status open_sockets(struct hm_address_monitor *roaming, const struct hm_addr *addr,
+static enum hm_status open_sockets(struct hm_address_monitor *monitor, const struct hm_addr *addr,
                                    struct hm_sockets *out, struct hm_buf *error)
 {
-    if (roaming->adopted.udp > 0) {
-        *out = roaming->adopted;
+    if (monitor->adopted.udp > 0) {
+        *out = monitor->adopted;
         out->udp = copy_of(out->udp);
         out->tcp = copy_of(out->tcp);
         return HM_OK;
@@ -180,255 +181,255 @@ static enum hm_status open_sockets(struct hm_address_monitor *roaming, const str
 
 /* Starts a daemon at this address. Descriptors that must outlive the daemon are passed as
  * copies. */
-static enum hm_status start_daemon(struct hm_address_monitor *roaming,
+static enum hm_status start_daemon(struct hm_address_monitor *monitor,
                                    const struct hm_selected_address *own, struct hm_buf *error)
 {
-    const struct hm_address_monitor_config *config = &roaming->config;
+    const struct hm_address_monitor_config *config = &monitor->config;
     struct hm_node_config node = *config->node;
     struct hm_daemon_config daemon = {
         .node = &node,
-        .key = &roaming->key,
+        .key = &monitor->key,
         .data = config->data,
         .shared_user = config->shared_user,
         .join = config->join,
         .join_count = config->join_count,
         .kept = config->kept,
-        .events = {roaming, on_log, on_ready, on_stopped, on_waiting},
+        .events = {monitor, on_log, on_ready, on_stopped, on_waiting},
     };
     node.addr = own->addr;
     node.addr.port = config->advertise.port ? config->advertise.port : config->port;
-    enum hm_status status = open_sockets(roaming, &node.addr, &daemon.sockets, error);
+    enum hm_status status = open_sockets(monitor, &node.addr, &daemon.sockets, error);
     if (status != HM_OK) {
         return status;
     }
     node.addr.port = node.addr.port ? node.addr.port : daemon.sockets.addr.port;
-    hm_standby_free(roaming->standby);
-    roaming->standby = NULL;
-    daemon.control_fd = copy_of(roaming->control_fd);
-    roaming->own = *own;
-    roaming->ready = roaming->moving = false;
-    roaming->lost_at = 0;
-    log_line(roaming, HM_LOG_INFO, "msg=starting name=%s addr=%s data=%s socket=%s", node.name.text,
+    hm_standby_free(monitor->standby);
+    monitor->standby = NULL;
+    daemon.control_fd = copy_of(monitor->control_fd);
+    monitor->own = *own;
+    monitor->ready = monitor->moving = false;
+    monitor->lost_at = 0;
+    log_line(monitor, HM_LOG_INFO, "msg=starting name=%s addr=%s data=%s socket=%s", node.name.text,
              HM_ADDR_TEXT(&node.addr), config->data ? config->data : "none",
              config->control ? config->control : "none");
     if (config->events.starts) {
         config->events.starts(config->events.context);
     }
-    status = hm_daemon_open(roaming->loop, &daemon, &roaming->daemon, error);
+    status = hm_daemon_open(monitor->loop, &daemon, &monitor->daemon, error);
     if (status != HM_OK) {
-        roaming->daemon = NULL;
+        monitor->daemon = NULL;
         hm_close(daemon.control_fd);
         return status;
     }
-    hm_node_set_log_level(hm_daemon_node(roaming->daemon), roaming->log_level);
+    hm_node_set_log_level(hm_daemon_node(monitor->daemon), monitor->log_level);
     return HM_OK;
 }
 
 /* ---- choosing the address ---- */
 
-static void set_why(struct hm_address_monitor *roaming, const char *why)
+static void set_why(struct hm_address_monitor *monitor, const char *why)
 {
-    const struct hm_address_monitor_events *events = &roaming->config.events;
-    if (strncmp(roaming->why, why, WHY_BYTES - 1) != 0) {
-        snprintf(roaming->why, sizeof roaming->why, "%s", why);
+    const struct hm_address_monitor_events *events = &monitor->config.events;
+    if (strncmp(monitor->why, why, WHY_BYTES - 1) != 0) {
+        snprintf(monitor->why, sizeof monitor->why, "%s", why);
         if (events->waits) {
-            events->waits(events->context, *roaming->why ? roaming->why : NULL);
+            events->waits(events->context, *monitor->why ? monitor->why : NULL);
         }
-        if (roaming->daemon) {
-            hm_node_set_trouble(hm_daemon_node(roaming->daemon), roaming->why);
+        if (monitor->daemon) {
+            hm_node_set_trouble(hm_daemon_node(monitor->daemon), monitor->why);
         }
     }
 }
 
-static void wait_for_address(struct hm_address_monitor *roaming,
+static void wait_for_address(struct hm_address_monitor *monitor,
                              const struct hm_address_inputs *details)
 {
     HM_LOCAL(hm_buf, text);
     hm_address_selection_explain(details, &text);
     const char *why = hm_buf_text(&text);
-    if (!*roaming->why && !roaming->daemon) {
-        log_line(roaming, HM_LOG_WARN, "msg=\"no address\" next=\"%s\"", why);
+    if (!*monitor->why && !monitor->daemon) {
+        log_line(monitor, HM_LOG_WARN, "msg=\"no address\" next=\"%s\"", why);
     }
-    set_why(roaming, why);
-    if (!roaming->daemon && !roaming->standby && roaming->control_fd >= 0) {
-        roaming->standby = hm_standby_new(roaming->loop, copy_of(roaming->control_fd),
-                                          &roaming->config.node->name, roaming->why);
+    set_why(monitor, why);
+    if (!monitor->daemon && !monitor->standby && monitor->control_fd >= 0) {
+        monitor->standby = hm_standby_new(monitor->loop, copy_of(monitor->control_fd),
+                                          &monitor->config.node->name, monitor->why);
     }
 }
 
 /* Schedules the next address check. Address changes are reported by netlink and need no timer. */
-static void set_next_look(struct hm_address_monitor *roaming)
+static void schedule_check(struct hm_address_monitor *monitor)
 {
-    bool found = roaming->own.kind != HM_ADDRESS_SOURCE_CONFIGURED;
-    bool seldom = !roaming->watch || (found && roaming->own.kind <= HM_ADDRESS_SOURCE_OTHER);
-    hm_timer_set(roaming->look, *roaming->why              ? LOOK_MS
-                                : found && !roaming->ready ? JOINING_MS
-                                : seldom                   ? SELDOM_MS
-                                                           : HM_NEVER);
+    bool found = monitor->own.kind != HM_ADDRESS_SOURCE_CONFIGURED;
+    bool seldom = !monitor->watch || (found && monitor->own.kind <= HM_ADDRESS_SOURCE_OTHER);
+    hm_timer_set(monitor->check_timer, *monitor->why              ? POLL_INTERVAL_MS
+                                       : found && !monitor->ready ? JOINING_MS
+                                       : seldom                   ? SELDOM_MS
+                                                                  : HM_NEVER);
 }
 
 /* Chooses the first address, and starts a daemon there. */
-static enum hm_status look_for_first(struct hm_address_monitor *roaming, struct hm_buf *error)
+static enum hm_status choose_first_address(struct hm_address_monitor *monitor, struct hm_buf *error)
 {
     struct knowledge known;
     enum hm_status status = HM_OK;
-    gather_interfaces(roaming, false, &known);
+    gather_interfaces(monitor, false, &known);
     struct hm_selected_address best = hm_address_selection_choose(&known.details);
     if (best.kind != HM_ADDRESS_SOURCE_NONE) {
-        status = start_daemon(roaming, &best, error);
+        status = start_daemon(monitor, &best, error);
         if (status == HM_OK) {
-            set_why(roaming, "");
+            set_why(monitor, "");
             return HM_OK;
         }
-        if (roaming->adopted.udp > 0 || hm_route_is_own(&best.addr)) {
+        if (monitor->adopted.udp > 0 || hm_route_is_own(&best.addr)) {
             return status;
         }
         hm_buf_clear(error); /* the address disappeared while the daemon started */
     }
-    wait_for_address(roaming, &known.details);
+    wait_for_address(monitor, &known.details);
     return HM_OK;
 }
 
-static void report_lost(struct hm_address_monitor *roaming, bool here)
+static void report_lost(struct hm_address_monitor *monitor, bool here)
 {
-    const char *text = HM_IP_TEXT(&roaming->own.addr);
-    if (here && roaming->lost_at) {
-        roaming->lost_at = 0;
-        log_line(roaming, HM_LOG_INFO, "msg=\"address restored\" addr=%s", text);
-        set_why(roaming, "");
-    } else if (!here && !roaming->lost_at) {
-        roaming->lost_at = uv_now(roaming->loop);
-        log_line(roaming, HM_LOG_WARN,
+    const char *text = HM_IP_TEXT(&monitor->own.addr);
+    if (here && monitor->lost_at) {
+        monitor->lost_at = 0;
+        log_line(monitor, HM_LOG_INFO, "msg=\"address restored\" addr=%s", text);
+        set_why(monitor, "");
+    } else if (!here && !monitor->lost_at) {
+        monitor->lost_at = uv_now(monitor->loop);
+        log_line(monitor, HM_LOG_WARN,
                  "msg=\"address lost\" addr=%s next=\"waiting for an address\"", text);
     }
 }
 
-static void look_for_better(struct hm_address_monitor *roaming)
+static void check_for_better_address(struct hm_address_monitor *monitor)
 {
     struct knowledge known;
-    bool here = (roaming->adopted.udp > 0 && roaming->own.kind == HM_ADDRESS_SOURCE_CONFIGURED) ||
-                hm_route_is_own(&roaming->own.addr);
-    report_lost(roaming, here);
-    if (here && has_company(roaming) && roaming->own.kind > HM_ADDRESS_SOURCE_SPARE) {
+    bool here = (monitor->adopted.udp > 0 && monitor->own.kind == HM_ADDRESS_SOURCE_CONFIGURED) ||
+                hm_route_is_own(&monitor->own.addr);
+    report_lost(monitor, here);
+    if (here && has_company(monitor) && monitor->own.kind > HM_ADDRESS_SOURCE_SPARE) {
         return; /* the node keeps its address in any case, and listing the interfaces is slow */
     }
-    gather_interfaces(roaming, here, &known);
+    gather_interfaces(monitor, here, &known);
     struct hm_selected_address best = hm_address_selection_choose(&known.details);
-    if (hm_addr_same_ip(&best.addr, &roaming->own.addr) && best.kind > roaming->own.kind) {
-        roaming->own.kind = best.kind;
+    if (hm_addr_same_ip(&best.addr, &monitor->own.addr) && best.kind > monitor->own.kind) {
+        monitor->own.kind = best.kind;
     }
     if (!here) {
-        wait_for_address(roaming, &known.details);
+        wait_for_address(monitor, &known.details);
     }
-    bool soon = !here && uv_now(roaming->loop) - roaming->lost_at < LOST_MS;
-    if (!soon && hm_address_selection_moves(&roaming->own, here, has_company(roaming), &best)) {
-        log_line(roaming, HM_LOG_WARN,
+    bool soon = !here && uv_now(monitor->loop) - monitor->lost_at < LOST_MS;
+    if (!soon && hm_address_selection_moves(&monitor->own, here, has_company(monitor), &best)) {
+        log_line(monitor, HM_LOG_WARN,
                  "msg=\"address changed\" before=%s now=%s next=\"restarting\"",
-                 HM_IP_TEXT(&roaming->own.addr), HM_IP_TEXT(&best.addr));
-        roaming->moving = true;
-        roaming->last = best.addr; /* the address that the node keeps from now on */
-        hm_daemon_stop(roaming->daemon);
+                 HM_IP_TEXT(&monitor->own.addr), HM_IP_TEXT(&best.addr));
+        monitor->moving = true;
+        monitor->last = best.addr; /* the address that the node keeps from now on */
+        hm_daemon_stop(monitor->daemon);
     }
 }
 
-static void end_with(struct hm_address_monitor *roaming, enum hm_status status,
+static void end_with(struct hm_address_monitor *monitor, enum hm_status status,
                      struct hm_buf *error)
 {
     hm_put_u8(error, 0);
-    roaming->stopping = true;
-    roaming->config.events.stopped(roaming->config.events.context, status,
+    monitor->stopping = true;
+    monitor->config.events.stopped(monitor->config.events.context, status,
                                    (const char *)error->data);
 }
 
-static void on_look(void *user)
+static void on_check_timer(void *user)
 {
-    struct hm_address_monitor *roaming = user;
+    struct hm_address_monitor *monitor = user;
     HM_LOCAL(hm_buf, error);
     enum hm_status status = HM_OK;
-    roaming->changed = false;
-    if (roaming->stopping || roaming->moving) {
+    monitor->changed = false;
+    if (monitor->stopping || monitor->moving) {
         return;
     }
-    if (roaming->daemon) {
-        look_for_better(roaming);
+    if (monitor->daemon) {
+        check_for_better_address(monitor);
     } else {
-        status = look_for_first(roaming, &error);
+        status = choose_first_address(monitor, &error);
     }
     if (status != HM_OK) {
-        end_with(roaming, status, &error);
-    } else if (!roaming->moving) {
-        hm_ms now = uv_now(roaming->loop);
-        if (roaming->routes && (!roaming->ready || *roaming->why) &&
-            now - roaming->routes_at >= JOINING_MS) {
-            roaming->routes_at = now;
-            hm_join_routes_look(roaming->routes);
+        end_with(monitor, status, &error);
+    } else if (!monitor->moving) {
+        hm_ms now = uv_now(monitor->loop);
+        if (monitor->routes && (!monitor->ready || *monitor->why) &&
+            now - monitor->routes_at >= JOINING_MS) {
+            monitor->routes_at = now;
+            hm_join_routes_refresh(monitor->routes);
         }
-        set_next_look(roaming);
+        schedule_check(monitor);
     }
 }
 
 static void on_restart(void *user)
 {
-    struct hm_address_monitor *roaming = user;
-    if (roaming->stopping) {
-        roaming->config.events.stopped(roaming->config.events.context, HM_OK, "");
+    struct hm_address_monitor *monitor = user;
+    if (monitor->stopping) {
+        monitor->config.events.stopped(monitor->config.events.context, HM_OK, "");
         return;
     }
-    hm_daemon_close(roaming->daemon);
-    roaming->daemon = NULL;
-    roaming->moving = false;
-    on_look(roaming);
+    hm_daemon_close(monitor->daemon);
+    monitor->daemon = NULL;
+    monitor->moving = false;
+    on_check_timer(monitor);
 }
 
 static void on_addresses(void *user, int)
 {
-    struct hm_address_monitor *roaming = user;
-    hm_route_watch_read(roaming->watch_fd);
-    if (!roaming->changed) { /* further changes do not postpone the check */
-        roaming->changed = true;
-        roaming->routes_at = 0; /* names may resolve now */
-        hm_timer_set(roaming->look, CHANGED_MS);
+    struct hm_address_monitor *monitor = user;
+    hm_route_watch_read(monitor->watch_fd);
+    if (!monitor->changed) { /* further changes do not postpone the check */
+        monitor->changed = true;
+        monitor->routes_at = 0; /* names may resolve now */
+        hm_timer_set(monitor->check_timer, CHANGED_MS);
     }
 }
 
 static void on_routes(void *user)
 {
-    struct hm_address_monitor *roaming = user;
-    hm_timer_set(roaming->look, 0);
+    struct hm_address_monitor *monitor = user;
+    hm_timer_set(monitor->check_timer, 0);
 }
 
 /* ---- start and stop ---- */
 
-static void open_routes(struct hm_address_monitor *roaming)
+static void open_routes(struct hm_address_monitor *monitor)
 {
-    const struct hm_address_monitor_config *config = &roaming->config;
-    hm_join_routes_free(roaming->routes);
-    roaming->routes = NULL;
+    const struct hm_address_monitor_config *config = &monitor->config;
+    hm_join_routes_free(monitor->routes);
+    monitor->routes = NULL;
     if (hm_addr_is_none(&config->advertise)) {
-        roaming->routes = hm_join_routes_new(roaming->loop, config->join, config->join_count,
-                                             HM_DAEMON_PORT, on_routes, roaming);
-        roaming->routes_at = uv_now(roaming->loop);
-        hm_join_routes_look(roaming->routes);
+        monitor->routes = hm_join_routes_new(monitor->loop, config->join, config->join_count,
+                                             HM_DAEMON_PORT, on_routes, monitor);
+        monitor->routes_at = uv_now(monitor->loop);
+        hm_join_routes_refresh(monitor->routes);
     }
 }
 
 /* Acquires the resources that are held between daemons too: sockets, lock and control socket. */
-static enum hm_status acquire_resources(struct hm_address_monitor *roaming, struct hm_buf *error)
+static enum hm_status acquire_resources(struct hm_address_monitor *monitor, struct hm_buf *error)
 {
-    const struct hm_address_monitor_config *config = &roaming->config;
+    const struct hm_address_monitor_config *config = &monitor->config;
     enum hm_status status = HM_OK;
     if (config->udp > 0) {
-        status = hm_sockets_adopt(config->udp, config->tcp, &roaming->adopted, error);
+        status = hm_sockets_adopt(config->udp, config->tcp, &monitor->adopted, error);
     }
-    if (status == HM_OK && config->data && roaming->lock < 0) {
-        status = hm_disk_lock(config->data, &roaming->lock, error);
+    if (status == HM_OK && config->data && monitor->lock < 0) {
+        status = hm_disk_lock(config->data, &monitor->lock, error);
     }
-    if (status == HM_OK && config->control && roaming->control_fd < 0) {
-        roaming->control_fd = hm_control_listen(config->control, error);
-        status = roaming->control_fd < 0 ? HM_IO : HM_OK;
+    if (status == HM_OK && config->control && monitor->control_fd < 0) {
+        monitor->control_fd = hm_control_listen(config->control, error);
+        status = monitor->control_fd < 0 ? HM_IO : HM_OK;
     }
     if (status == HM_OK && config->data) {
-        roaming->last = last_address(config->data);
+        monitor->last = last_address(config->data);
     }
     return status;
 }
@@ -437,8 +438,8 @@ enum hm_status hm_address_monitor_open(uv_loop_t *loop,
                                        const struct hm_address_monitor_config *config,
                                        struct hm_address_monitor **out, struct hm_buf *error)
 {
-    struct hm_address_monitor *roaming = hm_alloc(1, sizeof *roaming);
-    *roaming = (struct hm_address_monitor){
+    struct hm_address_monitor *monitor = hm_alloc(1, sizeof *monitor);
+    *monitor = (struct hm_address_monitor){
         .loop = loop,
         .config = *config,
         .key = *config->key,
@@ -448,95 +449,95 @@ enum hm_status hm_address_monitor_open(uv_loop_t *loop,
         .watch_fd = hm_route_watch(),
     };
     uv_update_time(loop);
-    roaming->look = hm_timer_open(loop, on_look, roaming);
-    roaming->restart = hm_timer_open(loop, on_restart, roaming);
-    if (roaming->watch_fd >= 0) {
-        roaming->watch =
-            hm_watch_open(loop, roaming->watch_fd, HM_WATCH_READ, on_addresses, roaming);
+    monitor->check_timer = hm_timer_open(loop, on_check_timer, monitor);
+    monitor->restart = hm_timer_open(loop, on_restart, monitor);
+    if (monitor->watch_fd >= 0) {
+        monitor->watch =
+            hm_watch_open(loop, monitor->watch_fd, HM_WATCH_READ, on_addresses, monitor);
     }
-    enum hm_status status = acquire_resources(roaming, error);
+    enum hm_status status = acquire_resources(monitor, error);
     if (status == HM_OK) {
-        open_routes(roaming);
-        if (roaming->routes && hm_join_routes_pending(roaming->routes)) {
-            hm_timer_set(roaming->look, NAMES_WAIT_MS);
+        open_routes(monitor);
+        if (monitor->routes && hm_join_routes_pending(monitor->routes)) {
+            hm_timer_set(monitor->check_timer, NAMES_WAIT_MS);
         } else {
-            status = look_for_first(roaming, error);
-            set_next_look(roaming);
+            status = choose_first_address(monitor, error);
+            schedule_check(monitor);
         }
     }
     if (status != HM_OK) {
-        hm_address_monitor_close(roaming);
+        hm_address_monitor_close(monitor);
         return status;
     }
-    *out = roaming;
+    *out = monitor;
     return HM_OK;
 }
 
-void hm_address_monitor_stop(struct hm_address_monitor *roaming)
+void hm_address_monitor_stop(struct hm_address_monitor *monitor)
 {
-    bool moving = roaming->moving;
-    if (roaming->stopping) {
+    bool moving = monitor->moving;
+    if (monitor->stopping) {
         return;
     }
-    roaming->stopping = true;
-    if (!roaming->daemon) {
-        roaming->config.events.stopped(roaming->config.events.context, HM_OK, "");
+    monitor->stopping = true;
+    if (!monitor->daemon) {
+        monitor->config.events.stopped(monitor->config.events.context, HM_OK, "");
     } else if (!moving) {
-        hm_daemon_stop(roaming->daemon);
+        hm_daemon_stop(monitor->daemon);
     }
 }
 
-void hm_address_monitor_reload(struct hm_address_monitor *roaming,
+void hm_address_monitor_reload(struct hm_address_monitor *monitor,
                                const struct hm_conf_node *const *sections,
                                const struct hm_conf_node *root, const char *const *join,
                                size_t join_count)
 {
-    roaming->config.join = join;
-    roaming->config.join_count = join_count;
-    open_routes(roaming);
-    if (roaming->daemon) {
-        hm_daemon_reload(roaming->daemon, sections, root, join, join_count);
+    monitor->config.join = join;
+    monitor->config.join_count = join_count;
+    open_routes(monitor);
+    if (monitor->daemon) {
+        hm_daemon_reload(monitor->daemon, sections, root, join, join_count);
     }
 }
 
-void hm_address_monitor_set_log_level(struct hm_address_monitor *roaming, enum hm_log_level level)
+void hm_address_monitor_set_log_level(struct hm_address_monitor *monitor, enum hm_log_level level)
 {
-    roaming->log_level = level;
-    if (roaming->daemon) {
-        hm_node_set_log_level(hm_daemon_node(roaming->daemon), level);
+    monitor->log_level = level;
+    if (monitor->daemon) {
+        hm_node_set_log_level(hm_daemon_node(monitor->daemon), level);
     }
 }
 
-struct hm_node *hm_address_monitor_node(const struct hm_address_monitor *roaming)
+struct hm_node *hm_address_monitor_node(const struct hm_address_monitor *monitor)
 {
-    return roaming->daemon ? hm_daemon_node(roaming->daemon) : NULL;
+    return monitor->daemon ? hm_daemon_node(monitor->daemon) : NULL;
 }
 
-const char *hm_address_monitor_waits_for(const struct hm_address_monitor *roaming)
+const char *hm_address_monitor_waits_for(const struct hm_address_monitor *monitor)
 {
-    return roaming->why;
+    return monitor->why;
 }
 
-void hm_address_monitor_close(struct hm_address_monitor *roaming)
+void hm_address_monitor_close(struct hm_address_monitor *monitor)
 {
-    if (!roaming) {
+    if (!monitor) {
         return;
     }
-    hm_daemon_close(roaming->daemon);
-    hm_standby_free(roaming->standby);
-    hm_join_routes_free(roaming->routes);
-    hm_timer_close(roaming->look);
-    hm_timer_close(roaming->restart);
-    hm_watch_close(roaming->watch);
-    hm_close(roaming->watch_fd);
-    if (roaming->adopted.udp > 0) {
-        hm_sockets_close(&roaming->adopted);
+    hm_daemon_close(monitor->daemon);
+    hm_standby_free(monitor->standby);
+    hm_join_routes_free(monitor->routes);
+    hm_timer_close(monitor->check_timer);
+    hm_timer_close(monitor->restart);
+    hm_watch_close(monitor->watch);
+    hm_close(monitor->watch_fd);
+    if (monitor->adopted.udp > 0) {
+        hm_sockets_close(&monitor->adopted);
     }
-    if (roaming->control_fd >= 0 && roaming->config.control) {
-        unlink(roaming->config.control);
+    if (monitor->control_fd >= 0 && monitor->config.control) {
+        unlink(monitor->config.control);
     }
-    hm_close(roaming->control_fd);
-    hm_close(roaming->lock);
-    hm_key_wipe(&roaming->key);
-    hm_free(roaming);
+    hm_close(monitor->control_fd);
+    hm_close(monitor->lock);
+    hm_key_wipe(&monitor->key);
+    hm_free(monitor);
 }

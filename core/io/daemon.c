@@ -187,7 +187,7 @@ log_line(struct hm_daemon *daemon, enum hm_log_level level, const char *format, 
 /* ---- events: input of the node ---- */
 
 /* Reads the resident set size: the second number of /proc/self/statm, in pages. */
-static void look_at_memory(struct hm_daemon *daemon)
+static void read_memory_usage(struct hm_daemon *daemon)
 {
     HM_LOCAL(hm_buf, text);
     unsigned long long pages;
@@ -201,7 +201,7 @@ static void look_at_memory(struct hm_daemon *daemon)
 static void run_timers(struct hm_daemon *daemon)
 {
     if (now_of(daemon) - daemon->memory_at >= MEMORY_MS) {
-        look_at_memory(daemon);
+        read_memory_usage(daemon);
     }
     hm_node_set_wall(daemon->node, now_of(daemon), hm_wall_ms());
     hm_node_tick(daemon->node, now_of(daemon));

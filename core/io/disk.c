@@ -323,9 +323,8 @@ static void keep_reserve(struct hm_disk *disk)
 static uint64_t find_reserve_used(const struct hm_disk *disk)
 {
     struct stat about;
-    bool is_there =
-        fstatat(disk->directory, HM_DISK_RESERVE_FILE, &about, AT_SYMLINK_NOFOLLOW) == 0;
-    return is_there && about.st_size < HM_DISK_RESERVE_BYTES
+    bool exists = fstatat(disk->directory, HM_DISK_RESERVE_FILE, &about, AT_SYMLINK_NOFOLLOW) == 0;
+    return exists && about.st_size < HM_DISK_RESERVE_BYTES
                ? HM_DISK_RESERVE_BYTES - (uint64_t)about.st_size
                : 0;
 }

@@ -115,8 +115,8 @@ static void handle_request(struct hm_transport *transport, const struct hm_addr 
     struct hm_enroll_request query;
     struct hm_bytes body;
     HM_LOCAL(hm_arena, arena);
-    const struct hm_message shown = HM_MSG(request_shown_token, frame, *from);
-    struct hm_message request = shown;
+    const struct hm_message token_request = HM_MSG(request_shown_token, frame, *from);
+    struct hm_message request = token_request;
     hm_ms now = hm_transport_now(transport);
     enum hm_status status = hm_enroll_read(enrollment->key_hash, frame, &query, &body);
     if (status != HM_OK || transport->events.enroll == NULL) {
@@ -144,7 +144,7 @@ static void handle_request(struct hm_transport *transport, const struct hm_addr 
                                         .from = *from,
                                         .requested_at = now};
         transport->counters.frames_in++;
-        transport->events.enroll(transport->events.context, seat->number, &shown);
+        transport->events.enroll(transport->events.context, seat->number, &token_request);
     }
 }
 

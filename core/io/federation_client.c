@@ -28,7 +28,7 @@ struct hm_cluster_request {
 
 static void free_request(struct hm_cluster_request *request)
 {
-    struct hm_cluster_request **place = &request->transport->asks;
+    struct hm_cluster_request **place = &request->transport->cluster_requests;
     while (*place != request) {
         place = &(*place)->next;
     }
@@ -139,9 +139,11 @@ void hm_transport_request(struct hm_transport *transport, const struct hm_addr *
 {
     struct hm_cluster_request *request = hm_alloc(1, sizeof *request);
     uint8_t random[HM_PREAMBLE_RANDOM_BYTES];
-    *request = (struct hm_cluster_request){
-        .transport = transport, .next = transport->asks, .call = call, .status = HM_TIMEOUT};
-    transport->asks = request;
+    *request = (struct hm_cluster_request){.transport = transport,
+                                           .next = transport->cluster_requests,
+                                           .call = call,
+                                           .status = HM_TIMEOUT};
+    transport->cluster_requests = request;
     hm_buf_append(&request->question, question.data, question.size);
     randombytes_buf(random, sizeof random);
     hm_preamble_make(&transport->federation, 0, random, request->ours);
@@ -160,7 +162,7 @@ void hm_transport_request(struct hm_transport *transport, const struct hm_addr *
 
 void hm_cluster_requests_fini(struct hm_transport *transport)
 {
-    while (transport->asks) {
-        free_request(transport->asks);
+    while (transport->cluster_requests) {
+        free_request(transport->cluster_requests);
     }
 }

@@ -137,7 +137,7 @@ struct hm_join_routes *hm_join_routes_new(uv_loop_t *loop, const char *const *jo
     return routes;
 }
 
-void hm_join_routes_look(struct hm_join_routes *routes)
+void hm_join_routes_refresh(struct hm_join_routes *routes)
 {
     hm_resolver_start(routes->resolver);
 }

@@ -7,14 +7,14 @@
 
 struct hm_join_routes;
 
-/* Copies `join`; the first hm_join_routes_look resolves its names. The loop calls `changed` when
+/* Copies `join`; the first hm_join_routes_refresh resolves its names. The loop calls `changed` when
  * new results are available. */
 struct hm_join_routes *hm_join_routes_new(uv_loop_t *loop, const char *const *join, size_t count,
                                           uint16_t port_default, void (*changed)(void *user),
                                           void *user);
 /* Resolves the names again. If the routes have several source addresses, as with IPv4 and IPv6,
  * also tests each target with a TCP connection that sends no data. */
-void hm_join_routes_look(struct hm_join_routes *routes);
+void hm_join_routes_refresh(struct hm_join_routes *routes);
 /* Lists the current routes, at most HM_RESOLVER_ADDRS_MAX, and returns their number. */
 size_t hm_join_routes_list(const struct hm_join_routes *routes, struct hm_join_route *out);
 /* Returns true until the first name lookup has finished. */

@@ -91,7 +91,7 @@ static void put_last(struct hm_log *log, uint64_t now, uint64_t repeated)
 /* Appends the first character of `text` in printable form, and removes it from `text`. */
 static void put_character(struct hm_buf *out, struct hm_bytes *text)
 {
-    size_t size = hm_utf8_shown_size(*text);
+    size_t size = hm_utf8_printable_size(*text);
     if (size > 0) {
         hm_buf_append(out, text->data, size);
     } else {

@@ -35,13 +35,13 @@ enum hm_status hm_token_file_read(const char *path, const struct hm_roots *roots
                                   struct hm_token *out, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, why);
-    HM_LOCAL(hm_buf, shown);
+    HM_LOCAL(hm_buf, redacted_path);
     uint8_t text[FILE_BYTES_MAX];
     struct stat about;
     ssize_t size = -1;
     enum hm_status status;
-    hm_hide_secrets(&shown, path); /* the token itself may be in place of the path */
-    const char *file = hm_buf_text(&shown);
+    hm_hide_secrets(&redacted_path, path); /* the token itself may be in place of the path */
+    const char *file = hm_buf_text(&redacted_path);
     HM_AUTO_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 || fstat(fd, &about) != 0 || (size = read(fd, text, sizeof text)) < 0) {
         status = errno == ENOENT ? HM_NOT_FOUND : errno == EACCES ? HM_DENIED : HM_IO;

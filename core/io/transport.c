@@ -87,7 +87,7 @@ static void renew_salt(struct hm_transport *transport)
 
 /* A machine restored from a memory snapshot would reuse nonces. The restore is detected when the
  * wall clock jumps forward. */
-static void look_at_clock(struct hm_transport *transport)
+static void detect_snapshot_restore(struct hm_transport *transport)
 {
     hm_ms ahead = hm_wall_ms() - hm_transport_now(transport);
     if (transport->wall_ahead && ahead > transport->wall_ahead + RESTORED_MS) {
@@ -103,7 +103,7 @@ static void on_prepare(uv_prepare_t *prepare)
     transport->peers.known_agreements = transport->peers.unknown_agreements = 0;
     transport->turn =
         (struct hm_in_turn){transport->turn.number + 1, .favoured = transport->turn.waiting};
-    look_at_clock(transport);
+    detect_snapshot_restore(transport);
     hm_transport_flush(transport);
 }
 

@@ -99,7 +99,7 @@ struct hm_transport {
         *own;            /* NULL: streams are not signed, and datagrams are shared frames */
     struct hm_id signer; /* see hm_transport_signer */
     unsigned signatures; /* signatures made or verified in this loop iteration */
-    struct hm_cluster_request *asks;
+    struct hm_cluster_request *cluster_requests;
     uint64_t cluster;
     struct hm_sockets sockets;
     int family; /* address family of the UDP socket */

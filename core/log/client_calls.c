@@ -37,8 +37,8 @@ struct hm_call *hm_calls_add(struct hm_calls *calls, unsigned kind, uint64_t use
 struct hm_call *hm_calls_find(const struct hm_calls *calls, uint64_t id)
 {
     size_t at = find_index(calls, id);
-    bool there = at < calls->count && hm_calls_at(calls, at)->id == id;
-    return there ? hm_calls_at(calls, at) : NULL;
+    bool is_found = at < calls->count && hm_calls_at(calls, at)->id == id;
+    return is_found ? hm_calls_at(calls, at) : NULL;
 }
 
 void hm_calls_take(struct hm_calls *calls, struct hm_call *call)

@@ -73,10 +73,10 @@ static bool look_up(const struct hm_retained_entries *kept, uint64_t index,
     struct hm_arena arena = {0};
     struct hm_bytes body;
     struct hm_message message;
-    bool there = kept->body(kept->context, place->raft_index, &body) &&
-                 hm_message_decode_only(body, HM_MSG_log_request, &arena, &message) == HM_OK;
+    bool is_found = kept->body(kept->context, place->raft_index, &body) &&
+                    hm_message_decode_only(body, HM_MSG_log_request, &arena, &message) == HM_OK;
     hm_arena_fini(&arena); /* the decoded fields point into `body`, not into the arena */
-    if (!there) {
+    if (!is_found) {
         return false;
     }
     *out = (struct hm_log_item){.index = index,

@@ -27,8 +27,8 @@ static size_t find_index(const struct hm_sessions *sessions, const struct hm_id 
 static struct hm_session *find_session(const struct hm_sessions *sessions, const struct hm_id *id)
 {
     size_t at = find_index(sessions, id);
-    bool there = at < sessions->count && hm_id_equal(&sessions->items[at].id, id);
-    return there ? &sessions->items[at] : NULL;
+    bool is_found = at < sessions->count && hm_id_equal(&sessions->items[at].id, id);
+    return is_found ? &sessions->items[at] : NULL;
 }
 
 /* Records a session's last use. `now_ms` can precede `oldest_ms` after a snapshot whose log time

@@ -32,25 +32,25 @@ static bool read_sum(struct hm_bytes line, uint32_t *sum)
            sscanf(text, MARK "%*[^`]" BEFORE_SUM "%8x", sum) == 1;
 }
 
-enum hm_made_file hm_made_file_compare(struct hm_bytes there, struct hm_bytes sealed)
+enum hm_made_file hm_made_file_compare(struct hm_bytes existing, struct hm_bytes sealed)
 {
     struct hm_bytes first;
     uint32_t sum;
-    struct hm_bytes whole = there;
+    struct hm_bytes whole = existing;
     (void)hm_text_line(&sealed, &first);
-    bool marked = hm_text_line(&there, &first) && read_sum(first, &sum);
-    if (hm_bytes_equal(marked ? there : whole, sealed)) {
+    bool marked = hm_text_line(&existing, &first) && read_sum(first, &sum);
+    if (hm_bytes_equal(marked ? existing : whole, sealed)) {
         return HM_MADE_SAME;
     }
-    return marked && hm_crc32c(0, there) == sum ? HM_MADE_STALE : HM_MADE_EDITED;
+    return marked && hm_crc32c(0, existing) == sum ? HM_MADE_STALE : HM_MADE_EDITED;
 }
 
-enum hm_made_file hm_made_file_look(const char *path, struct hm_bytes sealed)
+enum hm_made_file hm_made_file_check(const char *path, struct hm_bytes sealed)
 {
-    HM_LOCAL(hm_buf, there);
+    HM_LOCAL(hm_buf, existing);
     enum hm_made_file how = HM_MADE_EDITED;
-    if (hm_text_read(path, &there)) {
-        how = hm_made_file_compare(hm_buf_view(&there), sealed);
+    if (hm_text_read(path, &existing)) {
+        how = hm_made_file_compare(hm_buf_view(&existing), sealed);
     } else if (errno == ENOENT || errno == ENOTDIR) {
         how = HM_MADE_MISSING;
     }

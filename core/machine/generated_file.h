@@ -18,8 +18,8 @@ enum hm_made_file {
  * whose comments begin with #. */
 void hm_made_file_seal(const char *command, struct hm_bytes text, struct hm_buf *out);
 /* Compares a file with the output of hm_made_file_seal. */
-enum hm_made_file hm_made_file_look(const char *path, struct hm_bytes sealed);
-enum hm_made_file hm_made_file_compare(struct hm_bytes there, struct hm_bytes sealed);
+enum hm_made_file hm_made_file_check(const char *path, struct hm_bytes sealed);
+enum hm_made_file hm_made_file_compare(struct hm_bytes existing, struct hm_bytes sealed);
 
 struct hm_file_owner {
     uid_t uid;

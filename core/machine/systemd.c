@@ -14,11 +14,11 @@ bool hm_systemd_runs(void)
     return access("/run/systemd/system", F_OK) == 0; /* the same test as sd_booted(3) */
 }
 
-void hm_unit_parse(struct hm_bytes shown, struct hm_unit *out)
+void hm_unit_parse(struct hm_bytes properties, struct hm_unit *out)
 {
     struct hm_bytes line;
     *out = (struct hm_unit){0};
-    while (hm_text_line(&shown, &line)) {
+    while (hm_text_line(&properties, &line)) {
         const uint8_t *equals = line.size ? memchr(line.data, '=', line.size) : NULL;
         if (!equals) {
             continue;
@@ -43,7 +43,7 @@ void hm_unit_parse(struct hm_bytes shown, struct hm_unit *out)
     }
 }
 
-void hm_unit_look(const char *unit, struct hm_unit *out)
+void hm_unit_query(const char *unit, struct hm_unit *out)
 {
     const char *const argv[] = {
         "systemctl",  "show",

@@ -16,9 +16,9 @@ struct hm_unit {
 
 /* True if systemd runs this machine, which is false in most containers. */
 bool hm_systemd_runs(void);
-void hm_unit_look(const char *unit, struct hm_unit *out);
+void hm_unit_query(const char *unit, struct hm_unit *out);
 /* Parses the output of `systemctl show`. */
-void hm_unit_parse(struct hm_bytes shown, struct hm_unit *out);
+void hm_unit_parse(struct hm_bytes properties, struct hm_unit *out);
 /* Runs `systemctl VERB [OPTION] UNIT`, for at most 30 s; `option` may be NULL. On failure `error`
  * gets a sentence with the command and its message. */
 HM_MUST_USE enum hm_status hm_unit_run_verb(const char *verb, const char *option, const char *unit,

@@ -78,7 +78,7 @@ static void choose_peers(const struct hm_node *node, struct hm_connectivity *rou
 
 static bool is_whole(const struct hm_path *path)
 {
-    return path->there == HM_PATH_ALL && path->back == HM_PATH_ALL;
+    return path->outbound == HM_PATH_ALL && path->inbound == HM_PATH_ALL;
 }
 
 void hm_connectivity_try(struct hm_node *node, struct hm_call *call)
@@ -128,8 +128,8 @@ static void note_answer(struct hm_node *node, const struct hm_peer *from, uint8_
     for (uint32_t i = 0; i < round->count; i++) {
         struct hm_path *path = &round->paths[i];
         if (hm_id_equal(&round->peers[i].id, &from->id)) {
-            path->there |= received & HM_PATH_ALL;
-            path->back |= form;
+            path->outbound |= received & HM_PATH_ALL;
+            path->inbound |= form;
             path->wall_ms = their_ms;
             path->own_ms = wall_ms(node);
         }

@@ -251,13 +251,14 @@ static const struct row *find_row(enum hm_message_kind kind)
  * role, or the node that a role request specifies. */
 static struct hm_whom whom_of(const struct hm_message *message)
 {
-    struct hm_role_call ask;
+    struct hm_role_call role_call;
     const char *role = find_row(message->kind)->role;
-    if (!hm_role_request_unwrap(message, &ask)) {
+    if (!hm_role_request_unwrap(message, &role_call)) {
         return (struct hm_whom){.role = hm_name_of(role ? role : "")};
     }
 
-    return (struct hm_whom){.role = ask.role, .node = ask.node, .wait_ms = ask.timeout_ms};
+    return (struct hm_whom){
+        .role = role_call.role, .node = role_call.node, .wait_ms = role_call.timeout_ms};
 }
 
 static bool is_known(const struct hm_node *node, const struct hm_whom *whom)
@@ -272,9 +273,9 @@ static bool is_known(const struct hm_node *node, const struct hm_whom *whom)
 static bool ends_here(const struct hm_node *node, const struct hm_request *request,
                       const struct hm_whom *whom)
 {
-    struct hm_role_call ask;
+    struct hm_role_call role_call;
     bool is_ours = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
-    return hm_role_request_unwrap(request->message, &ask) &&
+    return hm_role_request_unwrap(request->message, &role_call) &&
            hm_role_messages_has_role(node, &whom->role) &&
            (hm_id_equal(&whom->node, &node->id) ||
             (hm_id_is_none(&whom->node) &&
@@ -285,8 +286,8 @@ static bool ends_here(const struct hm_node *node, const struct hm_request *reque
  * HM_UNREACHABLE, because statuses such as HM_NOT_FOUND have role-specific meanings. */
 static enum hm_status refusal_of(const struct hm_request *request, enum hm_status status)
 {
-    struct hm_role_call ask;
-    bool is_for_role = hm_role_request_unwrap(request->message, &ask) && ask.role.size;
+    struct hm_role_call role_call;
+    bool is_for_role = hm_role_request_unwrap(request->message, &role_call) && role_call.role.size;
     return is_for_role ? HM_UNREACHABLE : status;
 }
 
@@ -424,15 +425,15 @@ static void open_and_request(struct hm_node *node, const struct hm_sender *sende
 
 /* Handles a command that a module sends to its own node. */
 static void request_command(struct hm_node *node, const struct hm_peer *from,
-                            const struct hm_role_call *ask)
+                            const struct hm_role_call *role_call)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message command;
-    struct hm_reader in = hm_reader_of(ask->body);
+    struct hm_reader in = hm_reader_of(role_call->body);
     struct hm_origin origin = {.peer = *from, .wraps = true};
     if (hm_message_decode(&in, &arena, &command) == HM_OK && hm_reader_left(&in) == 0 &&
         hm_message_class(command.kind) == HM_CLASS_CONTROL && hm_incoming_call_of(&command)) {
-        *hm_incoming_call_of(&command) = ask->call;
+        *hm_incoming_call_of(&command) = role_call->call;
         open_and_request(node, &(struct hm_sender){.class = HM_SENDER_LOCAL_USER}, &origin,
                          &command);
     } else {

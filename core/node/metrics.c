@@ -29,7 +29,7 @@ typedef void reporter(struct hm_node *node, const struct hm_metric *metric);
 
 struct row {
     struct hm_metric metric;
-    reporter *tell;
+    reporter *report;
 };
 
 /* ---- adding samples ---- */
@@ -308,7 +308,7 @@ void hm_metrics_on_query(struct hm_node *node, const struct hm_request *request)
     struct hm_metrics metrics = {0};
     node->metering->reply = &metrics;
     for (size_t i = 0; i < HM_COUNT(rows); i++) {
-        rows[i].tell(node, &rows[i].metric);
+        rows[i].report(node, &rows[i].metric);
     }
     report_node_numbers(node);
     if (node->control.raft) {

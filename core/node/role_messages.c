@@ -167,7 +167,7 @@ static enum hm_status send_request(struct hm_module_ctx *ctx, const struct hm_ad
         !hm_name_set(&wanted.role, request->role, strlen(request->role))) {
         return HM_TOO_LARGE;
     }
-    if (ctx->asks == HM_MODULE_REQUESTS_MAX) {
+    if (ctx->pending_request_count == HM_MODULE_REQUESTS_MAX) {
         return HM_FULL;
     }
     wanted.timeout_ms = hm_min(wait_ms, HM_MODULE_REQUEST_TIMEOUT_MS_MAX);
@@ -181,7 +181,7 @@ static enum hm_status send_request(struct hm_module_ctx *ctx, const struct hm_ad
         whom.node = node->id;
     }
     whom.by_control = !node->is_control && wanted.source == HM_SOURCE_PEER;
-    ctx->asks++;
+    ctx->pending_request_count++;
     *number = hm_outgoing_query_whom(node, HM_CALL_ROLE, (uint64_t)(ctx - node->modules), &whom,
                                      &message);
     return HM_OK;
@@ -221,7 +221,7 @@ static void deliver_reply(struct hm_node *node, uint64_t module, uint64_t call,
                           const struct hm_reply *reply)
 {
     struct hm_module_ctx *ctx = &node->modules[module];
-    ctx->asks--;
+    ctx->pending_request_count--;
     if (ctx->module->role_reply) {
         ctx->module->role_reply(ctx, call, reply);
     }

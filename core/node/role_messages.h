@@ -9,12 +9,12 @@ bool hm_role_messages_has_role(const struct hm_node *node, const struct hm_name 
 /* Returns true if a role of this node accepts the request from another cluster. Such a request
  * must not specify a target node, so it is never forwarded. */
 bool hm_role_messages_accepts_other_cluster(const struct hm_node *node,
-                                            const struct hm_role_call *ask);
+                                            const struct hm_role_call *role_call);
 /* Delivers a role request to a module. Returns HM_OK if the request was delivered or rejected.
  * Returns HM_NOT_FOUND if no local module handles the role, or if the request is addressed to
  * another node. */
 enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_request *request,
-                                      const struct hm_role_call *ask);
+                                      const struct hm_role_call *role_call);
 /* Hooks of HM_CALL_ROLE. */
 void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
                                const struct hm_message *message);

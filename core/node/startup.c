@@ -30,7 +30,7 @@ static const struct hm_upward upward = {.calls = hm_node_call_hooks,
                                         .replaced = hm_event_dispatch_on_replaced,
                                         .fenced = hm_event_dispatch_on_fenced,
                                         .joins = hm_joining_begin,
-                                        .asks = hm_joining_send_soon,
+                                        .schedule_join = hm_joining_send_soon,
                                         .stops = hm_node_stop};
 
 /* ---- creation ---- */

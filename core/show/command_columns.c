@@ -299,7 +299,7 @@ static const struct hm_column log_members_reply[] = {
 
 static const struct hm_column *columns_of(enum hm_message_kind kind)
 {
-    static const struct shown {
+    static const struct message_columns {
         enum hm_message_kind kind;
         const struct hm_column *columns;
     } all[] = {
@@ -314,7 +314,7 @@ static const struct hm_column *columns_of(enum hm_message_kind kind)
         {HM_MSG_status_reply, status_reply},
         {HM_MSG_tokens_reply, tokens_reply},
     };
-    const struct shown *found = HM_FIND(all, HM_COUNT(all), one, one->kind == kind);
+    const struct message_columns *found = HM_FIND(all, HM_COUNT(all), one, one->kind == kind);
     return found ? found->columns : NULL;
 }
 

@@ -4,8 +4,8 @@
 #include "core/state/authorization.h"
 #include "core/state/members.h"
 
-#define RECORDS_SHOWN 8u /* maximum number of records shown per event */
-#define ID_DIGITS     8  /* enough to distinguish hosts; --format json has the complete id */
+#define PRINTED_RECORDS_MAX 8u /* maximum number of records shown per event */
+#define ID_DIGITS           8  /* enough to distinguish hosts; --format json has the complete id */
 
 static void put_host_name(const struct hm_event_hosts *hosts, struct hm_buf *out,
                           const struct hm_id *id)
@@ -219,13 +219,13 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
 static void put_records(const struct hm_event_hosts *hosts, struct hm_buf *out,
                         const struct hm_records_changed *changed)
 {
-    uint32_t shown = hm_min(changed->changes_count, RECORDS_SHOWN);
-    for (uint32_t i = 0; i < shown; i++) {
+    uint32_t printed_count = hm_min(changed->changes_count, PRINTED_RECORDS_MAX);
+    for (uint32_t i = 0; i < printed_count; i++) {
         hm_buf_append_text(out, i ? "; " : "");
         put_record(hosts, out, &changed->changes[i]);
     }
-    if (changed->changes_count > shown) {
-        hm_buf_printf(out, "; and %u more", changed->changes_count - shown);
+    if (changed->changes_count > printed_count) {
+        hm_buf_printf(out, "; and %u more", changed->changes_count - printed_count);
     }
 }
 

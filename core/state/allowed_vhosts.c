@@ -8,11 +8,11 @@
 #include <string.h>
 
 /* Maximum number of key bytes in a refusal reason, which leaves space for the explanation. */
-#define KEY_SHOWN_MAX 100
+#define KEY_DISPLAY_BYTES_MAX 100
 
-int hm_state_shown(struct hm_bytes text)
+int hm_state_display_size(struct hm_bytes text)
 {
-    return text.size < KEY_SHOWN_MAX ? (int)text.size : KEY_SHOWN_MAX;
+    return text.size < KEY_DISPLAY_BYTES_MAX ? (int)text.size : KEY_DISPLAY_BYTES_MAX;
 }
 
 struct hm_allowed hm_state_allowed(const struct hm_records *records)
@@ -90,11 +90,11 @@ void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes 
         const char *why = is_vhost(key) ? "is a reserved name: to use it as a virtual host, list "
                                           "the exact name in vhosts_allow"
                                         : "is not a valid lowercase domain name";
-        snprintf(reason, size, "%.*s %s", hm_state_shown(key), (const char *)key.data, why);
+        snprintf(reason, size, "%.*s %s", hm_state_display_size(key), (const char *)key.data, why);
         return;
     }
     size_t used = (size_t)snprintf(reason, size, "%.*s is outside vhosts_allow (",
-                                   hm_state_shown(key), (const char *)key.data);
+                                   hm_state_display_size(key), (const char *)key.data);
     struct hm_bytes reported[HM_REASON_BYTES / 2]; /* each entry uses at least 2 bytes */
     size_t reported_count = 0;
     for (size_t i = allowed->first; i < allowed->end && used < size; i++) {
@@ -103,7 +103,7 @@ void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes 
         if (!HM_FIND(reported, reported_count, one, hm_bytes_equal(*one, suffix))) {
             reported[reported_count++] = suffix;
             used += (size_t)snprintf(reason + used, size - used, "%s%.*s",
-                                     i > allowed->first ? ", " : "", hm_state_shown(suffix),
+                                     i > allowed->first ? ", " : "", hm_state_display_size(suffix),
                                      (const char *)suffix.data);
         }
     }

@@ -17,4 +17,4 @@ bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key);
 /* Writes the reason why a virtual host is not allowed into `reason` (HM_REASON_BYTES). */
 void hm_state_explain_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason);
 /* Returns how many bytes of `key` to print in a refusal reason. */
-int hm_state_shown(struct hm_bytes key);
+int hm_state_display_size(struct hm_bytes key);

@@ -63,7 +63,8 @@ static bool explain_reserved(const struct hm_state *state, const struct hm_allow
     snprintf(reason, HM_REASON_BYTES,
              "%.*s belongs to service %s, which is offline, and stays reserved for %llu %s; to "
              "claim it, use `hivemind announce --take-over`",
-             hm_state_shown(claim->key), (const char *)claim->key.data, reserved.service.text,
+             hm_state_display_size(claim->key), (const char *)claim->key.data,
+             reserved.service.text,
              (unsigned long long)(left_min >= 120 ? left_min / 60 : left_min),
              left_min >= 120 ? "h" : "min");
     return true;
@@ -148,7 +149,7 @@ static bool explain_restricted(const struct hm_state *state, const struct sites 
     snprintf(reason, HM_REASON_BYTES,
              "%.*s is still restricted by an earlier --internal: specify --internal again, or "
              "--public (the tag " HM_ALLOW_TAG HM_ALLOW_ANY ") to allow all clients",
-             hm_state_shown(claim->key), (const char *)claim->key.data);
+             hm_state_display_size(claim->key), (const char *)claim->key.data);
     return true;
 }
 
@@ -164,7 +165,8 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
     }
     if (record && !hm_bytes_equal(record->value, owner)) {
         snprintf(reason, HM_REASON_BYTES, "%.*s belongs to service %.*s",
-                 hm_state_shown(claim->key), (const char *)claim->key.data, HM_TEXT(record->value));
+                 hm_state_display_size(claim->key), (const char *)claim->key.data,
+                 HM_TEXT(record->value));
         return true;
     }
     if (!record && !hm_state_allows(allowed, claim->key)) {
@@ -174,7 +176,7 @@ static bool explain_rejection(const struct hm_state *state, const struct hm_allo
     if (!record && state->view.records.count >= GRANTED_RECORDS_MAX) {
         snprintf(reason, HM_REASON_BYTES,
                  "%.*s cannot be granted: the record limit is reached (%zu records)",
-                 hm_state_shown(claim->key), (const char *)claim->key.data,
+                 hm_state_display_size(claim->key), (const char *)claim->key.data,
                  state->view.records.count);
         return true;
     }
@@ -317,9 +319,9 @@ static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm
 {
     HM_LOCAL(hm_buf, text);
     const struct hm_records *records = &state->view.records;
-    bool looks =
+    bool is_searching =
         has_room_for_rule(state) && !hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, name);
-    for (size_t at = 1; looks && at < name.size; at++) {
+    for (size_t at = 1; is_searching && at < name.size; at++) {
         if (name.data[at] != '.') {
             continue;
         }
@@ -327,7 +329,7 @@ static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm
         hm_buf_printf(&text, "*%.*s", (int)(name.size - at), (const char *)name.data + at);
         const struct hm_record *rule =
             hm_records_of(records, HM_SCOPE_VHOST_ALLOWLISTS, hm_buf_view(&text));
-        looks = !rule && !hm_state_find_vhost(state, hm_buf_view(&text));
+        is_searching = !rule && !hm_state_find_vhost(state, hm_buf_view(&text));
         if (rule) {
             hm_buf_set(&text, rule->value);
             struct hm_bytes networks = hm_buf_view(&text);

@@ -156,7 +156,8 @@ static bool is_takeover_refused(const struct hm_state *state, const struct hm_cl
         hm_state_refuse(out, HM_NAME_TAKEN,
                         "%.*s belongs to service %s, which is still announced: withdraw the "
                         "virtual host from that service first",
-                        hm_state_shown(claim->key), (const char *)claim->key.data, owner.text);
+                        hm_state_display_size(claim->key), (const char *)claim->key.data,
+                        owner.text);
     }
     return out->status != HM_OK;
 }

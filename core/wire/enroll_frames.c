@@ -274,20 +274,20 @@ enum hm_status hm_enroll_read(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], struc
 
 bool hm_enroll_unwrap(struct hm_message *message, struct hm_arena *arena)
 {
-    const struct hm_request_shown_token *shown = &message->request_shown_token;
+    const struct hm_request_shown_token *token_request = &message->request_shown_token;
     struct hm_message request;
     if (message->kind != HM_MSG_request_shown_token ||
-        shown->question.size != HM_ENROLL_FRAME_BYTES) {
+        token_request->question.size != HM_ENROLL_FRAME_BYTES) {
         return false;
     }
-    struct hm_bytes body = {shown->question.data + BODY_AT,
-                            (size_t)hm_seal_get_le(shown->question.data + LENGTH_AT, 2)};
+    struct hm_bytes body = {token_request->question.data + BODY_AT,
+                            (size_t)hm_seal_get_le(token_request->question.data + LENGTH_AT, 2)};
     if (body.size > HM_ENROLL_BODY_MAX ||
         hm_message_decode_only(body, HM_MSG_request_enroll, arena, &request) != HM_OK ||
         !hm_message_is_plain(&request)) {
         return false;
     }
-    request.request_enroll.addr = shown->addr;
+    request.request_enroll.addr = token_request->addr;
     request.request_enroll.addr.port = 0;
     *message = request;
     return true;

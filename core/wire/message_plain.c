@@ -7,7 +7,7 @@
 /* Without an arena, the functions below only check, and use the state machine's rules. */
 static bool is_plain(struct hm_bytes text, const struct hm_arena *arena)
 {
-    return arena ? hm_utf8_is_shown(text) : hm_utf8_is_plain(text);
+    return arena ? hm_utf8_is_printable(text) : hm_utf8_is_plain(text);
 }
 
 static bool plain_name(struct hm_name *name, struct hm_arena *arena)

@@ -110,7 +110,7 @@ static bool has_answers(const struct hm_dns *dns)
     return dns->complete || dns->catalog_sync->stale;
 }
 
-static bool look_at_filling(struct hm_dns *dns);
+static bool activate_if_filled(struct hm_dns *dns);
 
 /* Builds some queued names. Once the queue is empty, sets the zone serials and marks a new map
  * as fully submitted. */
@@ -126,7 +126,7 @@ static void compose_some(struct hm_dns *dns)
     if (follow->filling.map && !follow->filling.composed) {
         follow->filling.composed = true;
         follow->filling.order = hm_dns_writer_last(dns->composer.writer);
-        (void)look_at_filling(dns);
+        (void)activate_if_filled(dns);
     }
 }
 
@@ -170,7 +170,7 @@ static void use_filled(struct hm_dns *dns)
 
 /* Activates the new map if it is filled. Returns false while it is still being filled; the
  * writer calls on_written when it finishes. */
-static bool look_at_filling(struct hm_dns *dns)
+static bool activate_if_filled(struct hm_dns *dns)
 {
     struct hm_dns_catalog_sync *follow = dns->catalog_sync;
     if (follow->filling.map && follow->filling.composed &&
@@ -183,7 +183,7 @@ static bool look_at_filling(struct hm_dns *dns)
 bool hm_dns_catalog_sync_serves(struct hm_dns *dns)
 {
     return hm_dns_rebuild_queue_is_empty(&dns->composer.queue) &&
-           hm_dns_writer_is_done(dns->composer.writer) && look_at_filling(dns);
+           hm_dns_writer_is_done(dns->composer.writer) && activate_if_filled(dns);
 }
 
 bool hm_dns_catalog_sync_fills(const struct hm_dns *dns)
@@ -197,7 +197,7 @@ bool hm_dns_catalog_sync_fills(const struct hm_dns *dns)
 static void rebuild_map(struct hm_dns *dns)
 {
     struct hm_dns_catalog_sync *follow = dns->catalog_sync;
-    if (!look_at_filling(dns)) {
+    if (!activate_if_filled(dns)) {
         hm_dns_writer_free_map(dns->composer.writer, follow->filling.map);
     }
     HM_LOCAL(hm_arena, arena);
@@ -217,10 +217,11 @@ static void rebuild_map(struct hm_dns *dns)
 
 void hm_dns_catalog_sync_zones(struct hm_dns *dns, bool from_scratch)
 {
-    bool changed =
-        hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0});
-    changed = hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0}) ||
-              changed;
+    bool changed = hm_dns_zones_reload_settings(&dns->zones, hm_module_records(dns->ctx),
+                                                (struct hm_bytes){0});
+    changed =
+        hm_dns_consul_reload(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0}) ||
+        changed;
     changed = (has_answers(dns) && hm_dns_synthesis_delegates(&dns->composer)) || changed;
     if (changed || from_scratch) {
         rebuild_map(dns);
@@ -247,14 +248,16 @@ static bool is_complete(const struct hm_dns *dns, hm_ms now)
 }
 
 /* Updates the composer's inputs after a record has changed. */
-static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, struct hm_bytes key)
+static void handle_record_change(struct hm_dns *dns, const struct hm_name *scope,
+                                 struct hm_bytes key)
 {
     bool file = false;
     if (hm_name_is(scope, HM_DNS_SCOPE_RECORDS)) {
         (void)hm_dns_static_tail(key, &file);
     }
     /* The committed settings may now match the configuration. */
-    if (file && hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), hm_dns_key_zone(key))) {
+    if (file && hm_dns_zones_reload_settings(&dns->zones, hm_module_records(dns->ctx),
+                                             hm_dns_key_zone(key))) {
         hm_dns_catalog_sync_zones(dns, true);
     }
     if (hm_name_is(scope, HM_SCOPE_CONSUMERS) || hm_name_is(scope, HM_NGINX_SCOPE_PUBLIC)) {
@@ -263,7 +266,7 @@ static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, stru
     if (hm_dns_lists_servers(scope)) {
         struct hm_bytes zone =
             hm_name_is(scope, HM_DNS_SCOPE_NAMED) ? hm_dns_key_zone(key) : (struct hm_bytes){0};
-        (void)hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx), zone);
+        (void)hm_dns_consul_reload(&dns->zones, hm_module_records(dns->ctx), zone);
         dns->zones.write_at = 0;
     }
 }
@@ -310,7 +313,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
         dns->zones.write_at = 0;
     } else if (hm_name_is(&note->scope, HM_DNS_SCOPE_ZONES) ||
                hm_name_is(&note->scope, HM_DNS_SCOPE_OPTIONS)) {
-        bool changed = hm_dns_zones_look(&dns->zones, hm_module_records(ctx), zone);
+        bool changed = hm_dns_zones_reload_settings(&dns->zones, hm_module_records(ctx), zone);
         if (changed || !is_alone) {
             hm_dns_catalog_sync_zones(dns, changed);
         }
@@ -321,7 +324,7 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
                                        configured->name, hm_dns_key_tail(note->key));
         }
     } else if (note->kind == HM_CHANGE_RECORD) {
-        look_at_record(dns, &note->scope, note->key);
+        handle_record_change(dns, &note->scope, note->key);
     } else if (note->kind == HM_CHANGE_VHOST) {
         file_vhost(dns, note->key);
     } else if (note->kind == HM_CHANGE_SERVICE) {
@@ -353,7 +356,7 @@ static void on_written(struct hm_module_ctx *ctx, void *)
 {
     if (ctx) {
         struct hm_dns *dns = hm_module_state(ctx);
-        (void)look_at_filling(dns);
+        (void)activate_if_filled(dns);
         dns->composer.has_room = true;
         if (!hm_dns_rebuild_queue_is_empty(&dns->composer.queue)) {
             hm_module_wake(ctx, hm_module_now(ctx));

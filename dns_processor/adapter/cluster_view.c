@@ -73,32 +73,33 @@ void hm_dns_collect_host(const struct hm_module_host *host, bool is_reached,
     }
 }
 
-bool hm_dns_host_is_shown(const struct hm_module_host *host, struct hm_dns_targets *services,
-                          const struct hm_dns_shown_tags *shown)
+bool hm_dns_host_matches_filter(const struct hm_module_host *host, struct hm_dns_targets *services,
+                                const struct hm_dns_tag_filter *tag_filter)
 {
-    return hm_dns_shows(shown, host->tags, host->tag_count) ||
-           hm_dns_targets_keep_shown(services, shown);
+    return hm_dns_tag_filter_accepts(tag_filter, host->tags, host->tag_count) ||
+           hm_dns_targets_apply_filter(services, tag_filter);
 }
 
 static bool collect_host(void *context, const struct hm_name *name, struct hm_dns_targets *out)
 {
     const struct hm_module_ctx *ctx = context;
     struct hm_module_host host;
-    bool there = hm_module_find_host(ctx, name, &host);
-    if (there) {
+    bool is_found = hm_module_find_host(ctx, name, &host);
+    if (is_found) {
         hm_dns_collect_host(&host, hm_module_is_reachable(ctx, host.addr), out);
     }
-    return there;
+    return is_found;
 }
 
 static bool shows_host(void *context, const struct hm_name *name,
-                       const struct hm_dns_shown_tags *shown)
+                       const struct hm_dns_tag_filter *tag_filter)
 {
     const struct hm_module_ctx *ctx = context;
     struct hm_module_host host;
     HM_LOCAL(hm_dns_targets, services);
     hm_module_host_instances(ctx, name, hm_dns_collect_instance, &services);
-    return hm_module_find_host(ctx, name, &host) && hm_dns_host_is_shown(&host, &services, shown);
+    return hm_module_find_host(ctx, name, &host) &&
+           hm_dns_host_matches_filter(&host, &services, tag_filter);
 }
 
 static bool has_role(const struct hm_consumer *consumer, const char *role)
@@ -210,14 +211,14 @@ static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_v
  * can announce nginx at another host's address, so all announcements must agree. */
 static bool is_out(const struct hm_dns_targets *nginx, const struct hm_addr *addr, bool suspect)
 {
-    bool is_there = false;
+    bool exists = false;
     bool is_good = false;
     HM_EACH(nginx->instances, nginx->instance_count, one) {
         bool is_it = hm_addr_same_ip(&one->addr, addr);
-        is_there = is_there || is_it;
+        exists = exists || is_it;
         is_good = is_good || (is_it && (suspect ? !one->suspect : one->served && one->healthy));
     }
-    return is_there && !is_good;
+    return exists && !is_good;
 }
 
 /* Clients connect to port 80. If a healthy nginx listens there, excludes the nginx instances on
@@ -368,24 +369,25 @@ struct hm_dns_view hm_dns_cluster_view(struct hm_module_ctx *ctx)
                                 collect_vhost, collect_static,  shows_host};
 }
 
-static bool has_service(const struct hm_dns_view *view, const struct hm_dns_shown_tags *shown,
+static bool has_service(const struct hm_dns_view *view, const struct hm_dns_tag_filter *tag_filter,
                         const struct hm_name *service)
 {
     HM_LOCAL(hm_dns_targets, targets);
     return view->service(view->context, service, &targets) &&
-           hm_dns_targets_keep_shown(&targets, shown);
+           hm_dns_targets_apply_filter(&targets, tag_filter);
 }
 
-static bool has_service_named(const struct hm_dns_view *view, const struct hm_dns_shown_tags *shown,
-                              const char *name)
+static bool has_service_named(const struct hm_dns_view *view,
+                              const struct hm_dns_tag_filter *tag_filter, const char *name)
 {
     struct hm_name service;
     return hm_name_set(&service, name, strlen(name)) && hm_name_is_service(&service) &&
-           !hm_name_is_special(hm_name_bytes(&service)) && has_service(view, shown, &service);
+           !hm_name_is_special(hm_name_bytes(&service)) && has_service(view, tag_filter, &service);
 }
 
 bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
-                        const struct hm_dns_shown_tags *shown, const char *zone, const char *name)
+                        const struct hm_dns_tag_filter *tag_filter, const char *zone,
+                        const char *name)
 {
     struct hm_dns_view served = hm_dns_cluster_view(ctx);
     view = view ? view : &served;
@@ -394,11 +396,11 @@ bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *vie
     char whole[2 * HM_DNS_NAME_TEXT_BYTES];
     size_t size = (size_t)snprintf(whole, sizeof whole, "%s.%s", name, zone);
     const struct hm_module_record *at;
-    bool found = has_service_named(view, shown, name);
+    bool found = has_service_named(view, tag_filter, name);
     while (!found && (at = hm_dns_walk_next(&walk, NULL))) {
         found = hm_text_is_within(at->key, (struct hm_bytes){(const uint8_t *)whole, size}) &&
                 hm_module_vhost(ctx, at->key, &owner) &&
-                (!shown->limited || has_service(view, shown, &owner));
+                (!tag_filter->limited || has_service(view, tag_filter, &owner));
     }
     return found;
 }

@@ -17,10 +17,10 @@ void hm_dns_collect_instance(void *out, const struct hm_module_instance *instanc
  * removal brake retains, because their SRV records need an address. */
 void hm_dns_collect_host(const struct hm_module_host *host, bool is_reached,
                          struct hm_dns_targets *out);
-/* Returns true if the host or any of its instances has a tag in `shown`. May remove the
+/* Returns true if the host or any of its instances has a tag in `tag_filter`. May remove the
  * instances without such a tag from `services`. */
-bool hm_dns_host_is_shown(const struct hm_module_host *host, struct hm_dns_targets *services,
-                          const struct hm_dns_shown_tags *shown);
+bool hm_dns_host_matches_filter(const struct hm_module_host *host, struct hm_dns_targets *services,
+                                const struct hm_dns_tag_filter *tag_filter);
 
 /* Implements the `vhost` callback of a view. A virtual host resolves to the nginx members or, if
  * there are none, to the service's instances in `view`. */
@@ -31,7 +31,8 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
  * names must be in lower case. Services come from `view`, or from the live catalog if `view` is
  * NULL. */
 bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
-                        const struct hm_dns_shown_tags *shown, const char *zone, const char *name);
+                        const struct hm_dns_tag_filter *tag_filter, const char *zone,
+                        const char *name);
 
 /* Gathers the addresses and public addresses of all nginx members that have not failed, ordered by
  * their names. */

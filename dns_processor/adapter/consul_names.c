@@ -21,8 +21,8 @@ static bool all_servers_enable(const struct hm_records *records, const char *zon
     return some && all;
 }
 
-bool hm_dns_consul_look(struct hm_dns_zones *zones, const struct hm_records *records,
-                        struct hm_bytes name)
+bool hm_dns_consul_reload(struct hm_dns_zones *zones, const struct hm_records *records,
+                          struct hm_bytes name)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_CONSUL, NULL);
     bool some = hm_dns_walk_next(&walk, NULL) != NULL;
@@ -44,7 +44,7 @@ bool hm_dns_consul_write(const struct hm_records *records, const struct hm_dns_s
 {
     struct hm_name node = hm_name_lower(self->name);
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_CONSUL, NULL);
-    struct hm_bytes said;
+    struct hm_bytes record_key;
     *out = hm_dns_write_new(arena, CHANGES_MAX);
     for (size_t i = 0; i < zones->count && out->changes_count + 2 <= CHANGES_MAX; i++) {
         const struct hm_dns_configured_zone *zone = &zones->items[i];
@@ -59,9 +59,9 @@ bool hm_dns_consul_write(const struct hm_records *records, const struct hm_dns_s
         }
     }
     /* Remove records of nodes that do not serve the zone any more. */
-    while (out->changes_count < CHANGES_MAX && hm_dns_walk_next(&walk, &said)) {
-        if (!hm_dns_record_find(records, HM_DNS_SCOPE_NAMED, said)) {
-            hm_dns_write_change(out, HM_DNS_SCOPE_CONSUL, said, false, (struct hm_bytes){0});
+    while (out->changes_count < CHANGES_MAX && hm_dns_walk_next(&walk, &record_key)) {
+        if (!hm_dns_record_find(records, HM_DNS_SCOPE_NAMED, record_key)) {
+            hm_dns_write_change(out, HM_DNS_SCOPE_CONSUL, record_key, false, (struct hm_bytes){0});
         }
     }
     return out->changes_count > 0;

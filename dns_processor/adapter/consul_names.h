@@ -11,8 +11,8 @@
 
 /* Rereads the records of zone `name`, or of all zones if `name` is empty. Returns true if DNS
  * answers change. */
-bool hm_dns_consul_look(struct hm_dns_zones *zones, const struct hm_records *records,
-                        struct hm_bytes name);
+bool hm_dns_consul_reload(struct hm_dns_zones *zones, const struct hm_records *records,
+                          struct hm_bytes name);
 /* Builds, in `arena`, the write that makes this node's records match its configuration. Returns
  * false if there is nothing to write. */
 bool hm_dns_consul_write(const struct hm_records *records, const struct hm_dns_self *self,

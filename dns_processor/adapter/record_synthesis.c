@@ -28,7 +28,7 @@ bool hm_dns_synthesis_delegates(struct hm_dns_synthesis *composer)
 {
     struct hm_dns_zones zones = zones_of(composer);
     composer->delegations.view = composer->alone ? &composer->view : NULL;
-    return hm_dns_delegations_look(&composer->delegations, &zones, composer->dns->ctx);
+    return hm_dns_delegations_reload(&composer->delegations, &zones, composer->dns->ctx);
 }
 
 void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zone_config *zones,

@@ -61,11 +61,11 @@ static int compare_instances(const void *left, const void *right)
     return order ? order : (a->weight > b->weight) - (a->weight < b->weight);
 }
 
-bool hm_dns_targets_keep_shown(struct hm_dns_targets *targets,
-                               const struct hm_dns_shown_tags *shown)
+bool hm_dns_targets_apply_filter(struct hm_dns_targets *targets,
+                                 const struct hm_dns_tag_filter *tag_filter)
 {
     HM_FILTER(targets->instances, targets->instance_count, one,
-              hm_dns_shows(shown, one->tags, one->tag_count));
+              hm_dns_tag_filter_accepts(tag_filter, one->tags, one->tag_count));
     return targets->instance_count > 0;
 }
 

@@ -50,15 +50,15 @@ const struct hm_dns_name *hm_dns_build_zone_of(const struct hm_dns_build *build,
     return is_of_cluster && !may_be_glue ? &forward->name : NULL;
 }
 
-const struct hm_dns_shown_tags *hm_dns_build_shown(const struct hm_dns_build *build,
-                                                   const struct hm_dns_name *name)
+const struct hm_dns_tag_filter *hm_dns_build_find_tag_filter(const struct hm_dns_build *build,
+                                                             const struct hm_dns_name *name)
 {
-    static const struct hm_dns_shown_tags all;
+    static const struct hm_dns_tag_filter all;
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(build->map, name);
     struct hm_dns_zone_binding created =
         zone ? build->created[hm_dns_zone_index(zone)] : (struct hm_dns_zone_binding){0};
-    return created.forward   ? &created.forward->config.shown
-           : created.reverse ? &build->forward[created.reverse->owner].config.shown
+    return created.forward   ? &created.forward->config.tag_filter
+           : created.reverse ? &build->forward[created.reverse->owner].config.tag_filter
                              : &all;
 }
 
@@ -111,7 +111,7 @@ static bool collect_service(struct hm_dns_build *build, const struct hm_dns_forw
 {
     build->service = *name;
     return build->view.service(build->view.context, name, &build->targets) &&
-           hm_dns_targets_keep_shown(&build->targets, &forward->config.shown);
+           hm_dns_targets_apply_filter(&build->targets, &forward->config.tag_filter);
 }
 
 static bool is_of_address(const struct hm_name *host)
@@ -135,12 +135,13 @@ static bool read_address(const struct hm_name *host, struct hm_addr *out)
 
 /* Returns the key of an instance's host in `labels`. If the zone has a tag filter, the key is
  * prefixed with the zone's index. */
-static struct hm_name shown_host(const struct hm_dns_build *build,
-                                 const struct hm_dns_forward *forward, const struct hm_name *host)
+static struct hm_name host_label_key(const struct hm_dns_build *build,
+                                     const struct hm_dns_forward *forward,
+                                     const struct hm_name *host)
 {
     char text[HM_NAME_MAX + 1];
     snprintf(text, sizeof text, "%zu %.50s", (size_t)(forward - build->forward), host->text);
-    return forward->config.shown.limited ? hm_name_of(text) : *host;
+    return forward->config.tag_filter.limited ? hm_name_of(text) : *host;
 }
 
 /* Collects the address of a synthetic host (HM_DNS_ADDRESS_HOST) if the zone publishes an
@@ -156,8 +157,8 @@ static bool collect_synthetic_address(struct hm_dns_build *build,
     if (!read_address(name, &addr)) {
         return false;
     }
-    struct hm_name shown = shown_host(build, forward, name);
-    bool seen = hm_dns_pairs_next(&build->labels, &shown, &at, &service);
+    struct hm_name host_key = host_label_key(build, forward, name);
+    bool seen = hm_dns_pairs_next(&build->labels, &host_key, &at, &service);
     if (seen) {
         hm_dns_targets_add_address(&build->targets, &addr, false);
     }
@@ -174,7 +175,7 @@ static bool collect_host(struct hm_dns_build *build, const struct hm_dns_forward
     bool seen = collect_synthetic_address(build, forward, name) ||
                 (hm_dns_shows_host(build, forward, name) &&
                  build->view.host(build->view.context, name, &build->targets));
-    if (forward->config.shown.limited) {
+    if (forward->config.tag_filter.limited) {
         hm_buf_clear(&build->targets.tags);
     }
     return seen;
@@ -188,14 +189,14 @@ static bool collect_vhost(struct hm_dns_build *build, const struct hm_dns_forwar
     struct hm_dns_targets *targets = &build->targets;
     struct hm_name owner = service ? *service : (struct hm_name){0};
     bool seen = build->view.vhost(build->view.context, name, &owner, targets);
-    if (!seen || !forward->config.shown.limited) {
+    if (!seen || !forward->config.tag_filter.limited) {
         return seen;
     }
     bool is_proxied = targets->address_count > 0;
     if (is_proxied) {
         (void)build->view.service(build->view.context, &owner, targets);
     }
-    seen = hm_dns_targets_keep_shown(targets, &forward->config.shown);
+    seen = hm_dns_targets_apply_filter(targets, &forward->config.tag_filter);
     if (is_proxied) {
         targets->instance_count = 0;
     }
@@ -538,7 +539,7 @@ static bool gather_reserved_service(struct hm_dns_build *build,
                                     const struct hm_dns_name *name, int depth, bool *srv_alone)
 {
     struct hm_name first = label_at(name, 0);
-    struct hm_dns_shown_tags tagged = {.limited = true, .count = 1, .tags = {first}};
+    struct hm_dns_tag_filter tagged = {.limited = true, .count = 1, .tags = {first}};
     struct hm_name service = label_at(name, depth - 1);
     bool is_udp = hm_name_is(&service, "_udp");
     bool is_protocol = is_udp || hm_name_is(&service, "_tcp");
@@ -552,7 +553,7 @@ static bool gather_reserved_service(struct hm_dns_build *build,
         return false;
     }
     return *srv_alone ? keep_protocol(&build->targets, is_udp)
-                      : depth == 1 || hm_dns_targets_keep_shown(&build->targets, &tagged);
+                      : depth == 1 || hm_dns_targets_apply_filter(&build->targets, &tagged);
 }
 
 /* Builds a name at or below _tcp.ZONE or _udp.ZONE, or below the Consul-compatible service.ZONE and
@@ -697,7 +698,7 @@ static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_nam
     struct hm_name label;
     *count = 0;
     while (hm_dns_pairs_take(&build->labels, hm_name_bytes(service), &label)) {
-        if (hm_name_is_label(&label)) { /* skip keys made by shown_host */
+        if (hm_name_is_label(&label)) { /* skip keys made by host_label_key */
             HM_APPEND(labels, *count) = label;
         }
     }
@@ -705,9 +706,10 @@ static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_nam
     (void)build->view.service(build->view.context, service, targets);
     HM_EACH(targets->instances, targets->instance_count, instance) {
         for (size_t z = 0; z < build->cluster_count && is_of_address(&instance->host); z++) {
-            const struct hm_dns_shown_tags *shown = &build->cluster[z]->config.shown;
-            label = shown_host(build, build->cluster[z], &instance->host);
-            if (shown->limited && hm_dns_shows(shown, instance->tags, instance->tag_count)) {
+            const struct hm_dns_tag_filter *tag_filter = &build->cluster[z]->config.tag_filter;
+            label = host_label_key(build, build->cluster[z], &instance->host);
+            if (tag_filter->limited &&
+                hm_dns_tag_filter_accepts(tag_filter, instance->tags, instance->tag_count)) {
                 (void)hm_dns_pairs_add(&build->labels, hm_name_bytes(service), &label);
             }
         }

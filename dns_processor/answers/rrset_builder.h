@@ -92,8 +92,8 @@ static inline bool hm_dns_shows_host(const struct hm_dns_build *build,
                                      const struct hm_dns_forward *forward,
                                      const struct hm_name *name)
 {
-    const struct hm_dns_shown_tags *shown = &forward->config.shown;
-    return !shown->limited || build->view.shows_host(build->view.context, name, shown);
+    const struct hm_dns_tag_filter *tag_filter = &forward->config.tag_filter;
+    return !tag_filter->limited || build->view.shows_host(build->view.context, name, tag_filter);
 }
 
 /* Formats an address as a key for hm_dns_build.holders. */

@@ -9,20 +9,20 @@
  * sorted. */
 #define HM_DNS_OPTION_SHOW "show"
 
-#define HM_DNS_SHOWN_TAGS_MAX 8u
+#define HM_DNS_FILTER_TAGS_MAX 8u
 
 /* A zeroed struct publishes all services and hosts. */
-struct hm_dns_shown_tags {
+struct hm_dns_tag_filter {
     bool limited; /* the filter is enabled */
     /* Number of `tags`; 0 with `limited`: the committed filter is invalid, so nothing is
      * published. */
     uint32_t count;
-    struct hm_name tags[HM_DNS_SHOWN_TAGS_MAX]; /* in lower case, sorted */
+    struct hm_name tags[HM_DNS_FILTER_TAGS_MAX]; /* in lower case, sorted */
 };
 
 /* Returns true if the filter accepts an object with these tags. Ignores case. */
-bool hm_dns_shows(const struct hm_dns_shown_tags *shown, const struct hm_name *tags,
-                  uint32_t count);
+bool hm_dns_tag_filter_accepts(const struct hm_dns_tag_filter *tag_filter,
+                               const struct hm_name *tags, uint32_t count);
 
 extern const struct hm_conf_schema hm_dns_show_schema;
 /* Returns true if a configured zone publishes services, hosts and virtual hosts. */
@@ -31,4 +31,4 @@ bool hm_dns_has_cluster(const struct hm_conf_node *zone);
 void hm_dns_show_option(const struct hm_conf_node *zone, struct hm_buf *value,
                         struct hm_conf_errors *errors);
 /* Parses the option value. Returns false and leaves `out` unchanged if the format is unknown. */
-HM_MUST_USE bool hm_dns_shown_tags_read(struct hm_bytes value, struct hm_dns_shown_tags *out);
+HM_MUST_USE bool hm_dns_tag_filter_parse(struct hm_bytes value, struct hm_dns_tag_filter *out);

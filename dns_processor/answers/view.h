@@ -71,12 +71,12 @@ struct hm_dns_view {
                 struct hm_dns_static *out);
     /* Returns true if the host or one of its instances has one of the tags. */
     bool (*shows_host)(void *context, const struct hm_name *name,
-                       const struct hm_dns_shown_tags *shown);
+                       const struct hm_dns_tag_filter *tag_filter);
 };
 
 /* Removes the instances that the tag filter rejects. Returns false if none remain. */
-bool hm_dns_targets_keep_shown(struct hm_dns_targets *targets,
-                               const struct hm_dns_shown_tags *shown);
+bool hm_dns_targets_apply_filter(struct hm_dns_targets *targets,
+                                 const struct hm_dns_tag_filter *tag_filter);
 
 /* Keeps only the instances to return, sorted by host and port, and collects their addresses.
  * Selects the healthy instances. If none is healthy, selects all eligible instances, or nothing

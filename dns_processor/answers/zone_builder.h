@@ -53,8 +53,8 @@ struct hm_dns_zone_config {
      * to its name servers. Its reverse zones are not created here. */
     bool elsewhere;
     struct hm_dns_soa_settings soa;
-    struct hm_dns_shown_tags shown; /* selects the published services and hosts */
-    bool host_names;                /* publish HOST.ZONE too, if the name is unused */
+    struct hm_dns_tag_filter tag_filter; /* selects the published services and hosts */
+    bool host_names;                     /* publish HOST.ZONE too, if the name is unused */
     /* Also publish Consul-compatible names: NAME.service, TAG.NAME.service, HOST.node. */
     bool consul;
     /* Signs the answers of the zone and its reverse zones; NULL: it is not signed. */
@@ -120,8 +120,8 @@ const struct hm_dns_name *hm_dns_build_zone_of(const struct hm_dns_build *build,
 const struct hm_dns_name *hm_dns_build_reverse(const struct hm_dns_build *build, size_t i);
 /* Returns the tag filter of the zone that contains `name`. A reverse zone uses the filter of its
  * forward zone. */
-const struct hm_dns_shown_tags *hm_dns_build_shown(const struct hm_dns_build *build,
-                                                   const struct hm_dns_name *name);
+const struct hm_dns_tag_filter *hm_dns_build_find_tag_filter(const struct hm_dns_build *build,
+                                                             const struct hm_dns_name *name);
 
 /* Sets the serial of all zones that are not pending. */
 void hm_dns_build_serial(struct hm_dns_build *build, uint32_t serial);

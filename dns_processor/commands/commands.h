@@ -27,8 +27,9 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
                          struct hm_dns_name *name);
 /* Sends request `number` to a DNS node for the zone in the first argument, and stores the zone
  * name in `zone`. Returns the exit code. */
-int hm_dns_command_request(struct hm_cli *cli, uint32_t number, struct hm_dns_zone_operation ask,
-                           char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer);
+int hm_dns_command_request(struct hm_cli *cli, uint32_t number,
+                           struct hm_dns_zone_operation request, char zone[HM_DOMAIN_MAX + 1],
+                           struct hm_cli_reply *answer);
 /* Makes a DNS node run the operation `number` now, for the zone in the first argument. Prints
  * `prefix` and the reply. Returns the exit code. */
 int hm_dns_command_trigger(struct hm_cli *cli, uint32_t number, const char *prefix);

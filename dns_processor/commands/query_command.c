@@ -55,18 +55,18 @@ static void print_source(struct hm_cli *cli, const json_t *answer)
     const char *holder = hm_json_text_at(answer, "holder");
     const char *service = hm_json_text_at(answer, "service");
     const char *records_of = hm_json_text_at(answer, "records_of");
-    HM_LOCAL(hm_buf, shown);
+    HM_LOCAL(hm_buf, filter_text);
     put_text(cli, answer, "zone");
     put_text(cli, answer, "holder");
     put_text(cli, answer, "records_of");
     put_text(cli, answer, "service");
-    print_tag_filter(cli, answer, &shown);
+    print_tag_filter(cli, answer, &filter_text);
     if (!*zone) {
         hm_cli_print(cli, "source: none, the name is not in any zone of the cluster");
     } else if (strcmp(holder, "none") == 0) {
         hm_cli_print(cli,
                      "source: zone %s, which has no service, host or record with this name%.*s",
-                     zone, HM_TEXT(shown));
+                     zone, HM_TEXT(filter_text));
     } else if (strcmp(holder, "zone") == 0) {
         hm_cli_print(cli, "source: zone %s itself", zone);
     } else if (strcmp(holder, "secondary") == 0) {
@@ -105,8 +105,8 @@ int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *typ
                            json_t **reported)
 {
     struct hm_cli_reply answer;
-    json_auto_t *ask = json_pack("{s:s, s:s}", "name", name, "type", type);
-    HM_AUTO_FREE char *text = ask ? json_dumps(ask, JSON_COMPACT) : NULL;
+    json_auto_t *request = json_pack("{s:s, s:s}", "name", name, "type", type);
+    HM_AUTO_FREE char *text = request ? json_dumps(request, JSON_COMPACT) : NULL;
     if (!text) {
         return hm_cli_usage_error(cli, "NAME and TYPE must be valid UTF-8");
     }

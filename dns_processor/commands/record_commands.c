@@ -264,11 +264,11 @@ int hm_dns_command_names(struct hm_cli *cli, const char *zone,
     int code = EXIT_OK;
     while (code == EXIT_OK && names.more) {
         HM_LOCAL(hm_arena, arena);
-        HM_LOCAL(hm_buf, ask);
+        HM_LOCAL(hm_buf, request);
         struct hm_cli_reply answer;
         hm_dns_names_request_write(
-            &(struct hm_dns_names_request){hm_bytes_of_text(zone), hm_buf_view(&after)}, &ask);
-        code = hm_cli_request(cli, HM_DNS_REQUEST_RECORDS, ask.data, ask.size, 0, &answer);
+            &(struct hm_dns_names_request){hm_bytes_of_text(zone), hm_buf_view(&after)}, &request);
+        code = hm_cli_request(cli, HM_DNS_REQUEST_RECORDS, request.data, request.size, 0, &answer);
         names = (struct hm_dns_names){0};
         if (code == EXIT_OK &&
             !hm_dns_names_read((struct hm_bytes){answer.body, answer.size}, &arena, &names)) {

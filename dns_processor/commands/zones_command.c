@@ -125,12 +125,13 @@ static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *t
 
 /* ---- the command ---- */
 
-/* Fetches the serial, name count and age of the zones on the page that `ask` selects. Returns
+/* Fetches the serial, name count and age of the zones on the page that `request` selects. Returns
  * NULL if the request fails. */
-static json_t *fetch_content(struct hm_cli *cli, const struct hm_buf *ask)
+static json_t *fetch_content(struct hm_cli *cli, const struct hm_buf *request)
 {
     struct hm_cli_reply answer;
-    return hm_cli_request(cli, HM_DNS_REQUEST_CONTENT, ask->data, ask->size, 0, &answer) == EXIT_OK
+    return hm_cli_request(cli, HM_DNS_REQUEST_CONTENT, request->data, request->size, 0, &answer) ==
+                   EXIT_OK
                ? json_loadb((const char *)answer.body, answer.size, 0, NULL)
                : NULL;
 }
@@ -188,11 +189,11 @@ static int run_zones(struct hm_cli *cli)
     hm_cli_json_array(cli, NULL);
     while (code == EXIT_OK && list.more) {
         HM_LOCAL(hm_arena, arena);
-        HM_LOCAL(hm_buf, ask);
+        HM_LOCAL(hm_buf, request);
         struct hm_cli_reply answer;
-        hm_dns_zones_request_write(&(struct hm_dns_zones_request){hm_buf_view(&after)}, &ask);
-        json_auto_t *contents = fetch_content(cli, &ask);
-        code = hm_cli_request(cli, HM_DNS_REQUEST_ZONES, ask.data, ask.size, 0, &answer);
+        hm_dns_zones_request_write(&(struct hm_dns_zones_request){hm_buf_view(&after)}, &request);
+        json_auto_t *contents = fetch_content(cli, &request);
+        code = hm_cli_request(cli, HM_DNS_REQUEST_ZONES, request.data, request.size, 0, &answer);
         list = (struct hm_dns_list){0};
         if (code == EXIT_OK &&
             !hm_dns_list_read((struct hm_bytes){answer.body, answer.size}, &arena, &list)) {
@@ -259,16 +260,17 @@ void hm_dns_command_json(struct hm_cli *cli, const char *key, json_t *json)
     json_decref(json);
 }
 
-int hm_dns_command_request(struct hm_cli *cli, uint32_t number, struct hm_dns_zone_operation ask,
-                           char zone[HM_DOMAIN_MAX + 1], struct hm_cli_reply *answer)
+int hm_dns_command_request(struct hm_cli *cli, uint32_t number,
+                           struct hm_dns_zone_operation request, char zone[HM_DOMAIN_MAX + 1],
+                           struct hm_cli_reply *answer)
 {
     HM_LOCAL(hm_buf, body);
     if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
         return EXIT_USAGE;
     }
-    ask.zone = hm_bytes_of_text(zone);
-    hm_dns_zone_operation_write(&ask, &body);
-    return hm_cli_request(cli, number, body.data, body.size, ask.timeout_ms, answer);
+    request.zone = hm_bytes_of_text(zone);
+    hm_dns_zone_operation_write(&request, &body);
+    return hm_cli_request(cli, number, body.data, body.size, request.timeout_ms, answer);
 }
 
 int hm_dns_command_trigger(struct hm_cli *cli, uint32_t number, const char *prefix)

@@ -32,7 +32,7 @@ static bool load_gnutls(struct library *out)
     return hm_load_library(HM_P256_LIBRARY, names, HM_COUNT(names), out);
 }
 
-bool hm_p256_is_there(void)
+bool hm_p256_is_available(void)
 {
     struct library library;
     return load_gnutls(&library);

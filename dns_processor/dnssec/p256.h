@@ -9,7 +9,7 @@
 #define HM_P256_PUBLIC_BYTES 64u /* size of a public key: the point's x and y coordinates */
 
 /* Returns true if the library is installed. */
-bool hm_p256_is_there(void);
+bool hm_p256_is_available(void);
 
 /* Creates a key. Returns false and leaves both arguments unchanged if the library is missing. */
 HM_MUST_USE bool hm_p256_make(uint8_t secret[HM_P256_SECRET_BYTES],

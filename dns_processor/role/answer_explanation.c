@@ -101,7 +101,7 @@ struct trace {
     bool is_other_type;        /* the name has records, but none of `type` */
     const struct hm_name *tag; /* tag in the name; empty: none */
     const char *vhost;         /* the name, if it is a virtual host; else NULL */
-    const struct hm_dns_shown_tags *shown;
+    const struct hm_dns_tag_filter *tag_filter;
     json_t *instances;
 };
 
@@ -127,8 +127,8 @@ static bool is_answered(struct trace *trace, const struct hm_module_instance *in
 /* Returns true if the instance has the tag, or if `tag` is empty. */
 static bool has_tag(const struct hm_module_instance *instance, const struct hm_name *tag)
 {
-    struct hm_dns_shown_tags tagged = {.limited = tag->size > 0, .count = 1, .tags = {*tag}};
-    return hm_dns_shows(&tagged, instance->tags, instance->tag_count);
+    struct hm_dns_tag_filter tagged = {.limited = tag->size > 0, .count = 1, .tags = {*tag}};
+    return hm_dns_tag_filter_accepts(&tagged, instance->tags, instance->tag_count);
 }
 
 static const char *explain_absence(const struct trace *trace,
@@ -137,7 +137,7 @@ static const char *explain_absence(const struct trace *trace,
     if (*instance->reason) {
         return instance->reason;
     }
-    if (!hm_dns_shows(trace->shown, instance->tags, instance->tag_count)) {
+    if (!hm_dns_tag_filter_accepts(trace->tag_filter, instance->tags, instance->tag_count)) {
         return "has none of the tags that the zone publishes";
     }
     if (!has_tag(instance, trace->tag)) {
@@ -163,8 +163,9 @@ static void trace_instance(void *context, const struct hm_module_instance *insta
 {
     struct trace *trace = context;
     if (json_array_size(trace->instances) < INSTANCES_MAX) {
-        bool answered = hm_dns_shows(trace->shown, instance->tags, instance->tag_count) &&
-                        is_answered(trace, instance);
+        bool answered =
+            hm_dns_tag_filter_accepts(trace->tag_filter, instance->tags, instance->tag_count) &&
+            is_answered(trace, instance);
         const char *reason = answered ? instance->reason : explain_absence(trace, instance);
         json_array_append_new(trace->instances,
                               json_pack("{s:s, s:s, s:b, s:s}", "host", instance->host->text,
@@ -243,11 +244,11 @@ static bool find_source_of_type(const struct hm_dns_map *map, const struct hm_dn
     return found;
 }
 
-static json_t *list_tags(const struct hm_dns_shown_tags *shown)
+static json_t *list_tags(const struct hm_dns_tag_filter *tag_filter)
 {
-    json_t *tags = shown->limited ? json_array() : json_null();
-    for (uint32_t i = 0; i < shown->count; i++) {
-        json_array_append_new(tags, json_string(shown->tags[i].text));
+    json_t *tags = tag_filter->limited ? json_array() : json_null();
+    for (uint32_t i = 0; i < tag_filter->count; i++) {
+        json_array_append_new(tags, json_string(tag_filter->tags[i].text));
     }
     return tags;
 }
@@ -281,13 +282,13 @@ static void find_source(const struct hm_dns_map *map, struct hm_dns_build *build
 
 static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map *map,
                        const struct hm_dns_name *name, uint16_t type, const struct source *source,
-                       const struct hm_dns_shown_tags *shown, json_t *out)
+                       const struct hm_dns_tag_filter *tag_filter, json_t *out)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     HM_AUTO_FREE uint8_t *packet = hm_alloc(1, HM_DNS_TCP_MAX);
     size_t size = resolve_query(map, name, type, packet);
     struct trace trace = {
-        .type = type, .tag = &source->tag, .shown = shown, .instances = json_array()};
+        .type = type, .tag = &source->tag, .tag_filter = tag_filter, .instances = json_array()};
     HM_LOCAL(hm_arena, arena);
     if (decode_answer((struct hm_bytes){packet, size}, &arena, &trace.answer)) {
         HM_LOCAL(hm_dns_targets, proxies);
@@ -339,9 +340,9 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
     const char *text = HM_DNS_NAME_TEXT(name);
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(map, name);
     bool has_owner = hm_module_vhost(ctx, hm_bytes_of_text(text), &owner);
-    const struct hm_dns_shown_tags *shown = hm_dns_build_shown(build, name);
+    const struct hm_dns_tag_filter *tag_filter = hm_dns_build_find_tag_filter(build, name);
     find_source(map, build, name, type, &owner, &source);
-    if (shown->limited && strcmp(source.holder, holders[HM_DNS_HOLDER_NONE]) == 0 &&
+    if (tag_filter->limited && strcmp(source.holder, holders[HM_DNS_HOLDER_NONE]) == 0 &&
         view.service(ctx, &build->service, &hidden)) {
         source.service = build->service; /* the service exists, but the zone hides it */
     }
@@ -355,9 +356,9 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
                   zone ? HM_DNS_NAME_TEXT(hm_dns_zone_name(zone)) : NULL, "holder", source.holder,
                   "records_of", *source.records_of ? source.records_of : NULL, "service",
                   source.service.size ? source.service.text : NULL, "vhost_of",
-                  has_owner ? owner.text : NULL, "shown_tags", list_tags(shown));
+                  has_owner ? owner.text : NULL, "shown_tags", list_tags(tag_filter));
     if (type) {
-        add_answer(ctx, map, name, type, &source, shown, json);
+        add_answer(ctx, map, name, type, &source, tag_filter, json);
     }
     return json;
 }

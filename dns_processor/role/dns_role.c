@@ -144,12 +144,12 @@ static void apply_settings(struct hm_dns *dns, const struct hm_conf_node *sectio
 }
 
 /* Allocates or frees the private state of a subsystem. */
-static void set_state(struct hm_dns *dns, const struct hm_dns_subsystem *part, bool is_there)
+static void set_state(struct hm_dns *dns, const struct hm_dns_subsystem *part, bool allocate)
 {
     void **state = (void **)(void *)((char *)dns + part->keeps.at);
     if (part->keeps.size) {
         hm_free(*state);
-        *state = is_there ? hm_alloc(1, part->keeps.size) : NULL;
+        *state = allocate ? hm_alloc(1, part->keeps.size) : NULL;
     }
 }
 
@@ -223,11 +223,12 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     tick_subsystems(dns, hm_module_now(ctx));
 }
 
-static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
+static void on_answered(struct hm_module_ctx *ctx, uint64_t request_id,
+                        const struct hm_reply *reply)
 {
     struct hm_dns *dns = hm_module_state(ctx);
-    bool taken = hm_clock_answered(&dns->clock, ctx, ask, reply);
-    HM_DNS_OFFER_TO_SUBSYSTEMS(taken, answered, dns, ask, reply)
+    bool taken = hm_clock_answered(&dns->clock, ctx, request_id, reply);
+    HM_DNS_OFFER_TO_SUBSYSTEMS(taken, answered, dns, request_id, reply)
     tick_subsystems(dns, hm_module_now(ctx));
 }
 

@@ -10,8 +10,8 @@
 
 #include <string.h>
 
-#define LOOK_MS  1000u  /* interval for polling local addresses, such as new VIPs */
-#define FEWER_MS 60000u /* a missing address is removed from the records after this time */
+#define POLL_INTERVAL_MS 1000u  /* interval for polling local addresses, such as new VIPs */
+#define FEWER_MS         60000u /* a missing address is removed from the records after this time */
 /* Maximum time to hold queries at startup while the zones load. After that, queries get SERVFAIL
  * so that resolvers try another server, which they would do anyway after 5 s. */
 #define HOLD_MS 3000u
@@ -37,7 +37,7 @@ struct hm_dns_listen_addresses {
     /* Deadline for answering the queries held during startup; HM_NEVER once they are released. */
     hm_ms hold_until;
     /* Next time to poll the machine's addresses; HM_NEVER if polling is not needed. */
-    hm_ms look_at;
+    hm_ms next_check_at;
 };
 
 /* For `dig @127.0.0.1`, besides the machine's addresses. */
@@ -313,7 +313,8 @@ static enum hm_status start_listening(struct hm_dns *dns, struct hm_buf *error)
     if (status == HM_OK) {
         listening->hold_until = hm_module_now(ctx) + HOLD_MS;
         (void)update_reached(dns);
-        listening->look_at = follows_machine(dns) ? hm_module_now(ctx) + LOOK_MS : HM_NEVER;
+        listening->next_check_at =
+            follows_machine(dns) ? hm_module_now(ctx) + POLL_INTERVAL_MS : HM_NEVER;
     }
     return status;
 }
@@ -341,19 +342,19 @@ void hm_dns_listening_answer_soon(struct hm_dns *dns)
 static hm_ms listening_deadline(const struct hm_dns *dns)
 {
     const struct hm_dns_listen_addresses *listening = dns->listen_addresses;
-    return dns->server ? hm_min(listening->look_at, listening->hold_until) : HM_NEVER;
+    return dns->server ? hm_min(listening->next_check_at, listening->hold_until) : HM_NEVER;
 }
 
-static void look_at_addresses(struct hm_dns *dns, hm_ms now)
+static void poll_addresses(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_listen_addresses *listening = dns->listen_addresses;
     if (now >= listening->hold_until) {
         hm_dns_listening_answer(dns);
     }
-    if (now < listening->look_at) {
+    if (now < listening->next_check_at) {
         return;
     }
-    listening->look_at = now + LOOK_MS;
+    listening->next_check_at = now + POLL_INTERVAL_MS;
     hm_address_cache_update(listening->machine);
     if (!listening->configured || listening->refused_count) {
         HM_LOCAL(hm_buf, error);
@@ -433,7 +434,7 @@ static void end_listening(struct hm_dns *dns)
 const struct hm_dns_subsystem hm_dns_subsystem_listen_addresses = {
     .keeps = HM_DNS_STATE(listen_addresses),
     .start = start_listening,
-    .tick = look_at_addresses,
+    .tick = poll_addresses,
     .deadline = listening_deadline,
     .status = report_status_fields,
     .fini = end_listening,

@@ -14,7 +14,7 @@ struct requesting {
     uint64_t token;
     json_t *found;
     struct {
-        uint64_t ask; /* id of the request to the peer; 0 once the peer has replied */
+        uint64_t request_id; /* id of the request to the peer; 0 once the peer has replied */
         struct hm_name node;
     } * requested;
     size_t queried_count;
@@ -32,9 +32,9 @@ static bool is_peer(const struct hm_dns *dns, const struct hm_module_member *mem
     return hm_module_member_has_role(member, HM_DNS_ROLE) && !hm_id_equal(&member->id, &self);
 }
 
-/* Sends `ask` to the next DNS peer and advances `cursor`, which starts at 0. Fills in the role
- * and node of `ask`. Returns the peer and stores the request number, or returns NULL if no peer
- * is left. */
+/* Sends `request_id` to the next DNS peer and advances `cursor`, which starts at 0. Fills in the
+ * role and node of `request_id`. Returns the peer and stores the request number, or returns NULL if
+ * no peer is left. */
 static const struct hm_module_member *query_next_peer(struct hm_dns *dns, size_t *cursor,
                                                       struct hm_outgoing_request request,
                                                       uint64_t *number)
@@ -110,7 +110,7 @@ void hm_dns_query_peers(struct hm_dns *dns, const struct hm_role_request *reques
     struct requesting *requesting = &peers->requesting[peers->count++];
     *requesting = (struct requesting){.survey = survey, .token = request->token, .found = found};
     for (size_t cursor = 0; (member = query_next_peer(dns, &cursor, parameters, &number));) {
-        HM_APPEND(requesting->requested, requesting->queried_count).ask = number;
+        HM_APPEND(requesting->requested, requesting->queried_count).request_id = number;
         requesting->requested[requesting->missing++].node = member->name;
     }
     if (requesting->missing == 0) {
@@ -118,12 +118,12 @@ void hm_dns_query_peers(struct hm_dns *dns, const struct hm_role_request *reques
     }
 }
 
-static bool handle_reply(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply)
+static bool handle_reply(struct hm_dns *dns, uint64_t request_id, const struct hm_reply *reply)
 {
     HM_EACH(dns->peers->requesting, dns->peers->count, requesting) {
         for (size_t j = 0; j < requesting->queried_count; j++) {
-            if (requesting->requested[j].ask == ask) {
-                requesting->requested[j].ask = 0;
+            if (requesting->requested[j].request_id == request_id) {
+                requesting->requested[j].request_id = 0;
                 requesting->missing--;
                 if (requesting->survey->add(requesting->found, &requesting->requested[j].node,
                                             reply) ||

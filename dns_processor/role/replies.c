@@ -16,7 +16,7 @@
 /* Less than the time that a node waits for the answer to a forwarded request. */
 #define WAIT_PASSED_ON_MS 4000u
 #define COMMANDS_MAX      128u
-#define LOOK_MS           5u /* retry interval for pending replies */
+#define RETRY_INTERVAL_MS 5u /* retry interval for pending replies */
 
 /* A command that is waiting for the result of a write, or until this node can reply. */
 struct command {
@@ -32,7 +32,7 @@ struct command {
 struct hm_dns_replies {
     struct command items[COMMANDS_MAX];
     size_t count;
-    hm_ms look_at;
+    hm_ms next_check_at;
 };
 
 void hm_dns_reply(struct hm_dns *dns, uint64_t token, enum hm_status status, const char *format,
@@ -83,7 +83,7 @@ void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_role_request *re
                             hm_dns_try *answer)
 {
     (void)add_command(dns, request, until, answer);
-    dns->replies->look_at = 0;
+    dns->replies->next_check_at = 0;
 }
 
 void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_role_request *request,
@@ -156,17 +156,17 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *)
     for (size_t i = 0; i < dns->replies->count; i++) {
         dns->replies->items[i].needs_change = false;
     }
-    dns->replies->look_at = 0;
+    dns->replies->next_check_at = 0;
 }
 
 static hm_ms due_at(const struct hm_dns *dns, const struct command *command)
 {
     bool waits =
         command->needs_change || !dns->complete || hm_module_index(dns->ctx) < command->index;
-    return command->write ? HM_NEVER : waits ? command->until : dns->replies->look_at;
+    return command->write ? HM_NEVER : waits ? command->until : dns->replies->next_check_at;
 }
 
-static void look_at_commands(struct hm_dns *dns, hm_ms now)
+static void send_due_replies(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_replies *replies = dns->replies;
     for (size_t i = replies->count; i-- > 0;) {
@@ -182,10 +182,10 @@ static void look_at_commands(struct hm_dns *dns, hm_ms now)
             end_command(replies, command);
         }
     }
-    replies->look_at = now + LOOK_MS;
+    replies->next_check_at = now + RETRY_INTERVAL_MS;
 }
 
-static hm_ms next_look(const struct hm_dns *dns)
+static hm_ms check_deadline(const struct hm_dns *dns)
 {
     return HM_LEAST(dns->replies->items, dns->replies->count, one, due_at(dns, one));
 }
@@ -201,7 +201,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_replies = {
     .keeps = HM_DNS_STATE(replies),
     .changed = on_change,
     .written = on_written,
-    .tick = look_at_commands,
-    .deadline = next_look,
+    .tick = send_due_replies,
+    .deadline = check_deadline,
     .fini = end_commands,
 };

@@ -88,7 +88,7 @@ struct hm_dns_subsystem {
     /* Handle the result of a write, and the reply to a request that this node sent. Both return
      * false if the write or request belongs to another subsystem. */
     bool (*written)(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer);
-    bool (*answered)(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply);
+    bool (*answered)(struct hm_dns *dns, uint64_t request_id, const struct hm_reply *reply);
     /* Called when `deadline` has passed, and also directly after a hook that has set it to 0. */
     void (*tick)(struct hm_dns *dns, hm_ms now);
     /* Returns the time of the next tick; HM_NEVER: no tick is needed. */

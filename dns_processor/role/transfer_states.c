@@ -17,7 +17,7 @@
 /* Limit on pairwise comparisons per reply; enough for 2,000 entries that are all late. */
 #define COMPARISONS_MAX 4000000u
 /* Limit on healthy transfers shown by `hivemind status`. `hivemind dns zones` lists all. */
-#define HEALTHY_SHOWN_MAX 64u
+#define HEALTHY_LISTED_MAX 64u
 
 /* ---- entries ---- */
 
@@ -223,7 +223,7 @@ static void report_status_fields(struct hm_dns *dns)
         const char *problem = hm_json_text_at(entry, "problem");
         const json_t *serial = json_object_get(entry, "serial");
         HM_LOCAL(hm_buf, text);
-        if (!*problem && good++ >= HEALTHY_SHOWN_MAX) {
+        if (!*problem && good++ >= HEALTHY_LISTED_MAX) {
             continue;
         }
         snprintf(key, sizeof key, "dns.transfer.%s%s%s", hm_json_text_at(entry, "zone"),

@@ -490,9 +490,9 @@ static enum hm_dns_rcode follow_aliases(struct hm_dns_answerer *answerer,
 /* Answers for a name in a zone that has no records of the type, but may match a wildcard or be an
  * alias. */
 static __attribute__((noinline)) enum hm_dns_rcode
-look_further(struct hm_dns_answerer *answerer, const struct backends *backends,
-             struct hm_dns_reply *reply, const struct hm_dns_query *query,
-             const struct hm_dns_map *map, bool tcp)
+answer_wildcard_or_alias(struct hm_dns_answerer *answerer, const struct backends *backends,
+                         struct hm_dns_reply *reply, const struct hm_dns_query *query,
+                         const struct hm_dns_map *map, bool tcp)
 {
     struct chain chain = {.question = &query->name};
     struct step first = search_zones(answerer, reply, query, map, tcp, &chain);
@@ -596,7 +596,7 @@ ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
         return answer_beside(answerer, reply, query, map, zone, tcp);
     }
     if (__atomic_load_n(&above->leads_on, __ATOMIC_ACQUIRE)) {
-        return look_further(answerer, backends, reply, query, map, tcp);
+        return answer_wildcard_or_alias(answerer, backends, reply, query, map, tcp);
     }
     append_soa(reply, query, soa, true);
     return node ? HM_DNS_NOERROR : HM_DNS_NXDOMAIN;
@@ -671,14 +671,14 @@ static void show_query(struct hm_dns_exchange *exchange, const struct hm_dns_ans
                        const struct hm_dns_query *query)
 {
     size_t end = HM_DNS_HEADER_SIZE + (size_t)query->question_size;
-    bool asks = query->question_size > 0;
+    bool has_question = query->question_size > 0;
     exchange->client = client->addr;
     exchange->time_ms = client->time_ms;
     exchange->query = packet;
-    exchange->name = (struct hm_bytes){query->name.wire, asks ? query->name.size : 0};
+    exchange->name = (struct hm_bytes){query->name.wire, has_question ? query->name.size : 0};
     exchange->options = hm_dns_query_options(packet, query);
     exchange->type = query->type;
-    exchange->rr_class = asks ? hm_dns_get16(packet.data + end - 2) : 0;
+    exchange->rr_class = has_question ? hm_dns_get16(packet.data + end - 2) : 0;
     exchange->thread = answerer->thread;
     exchange->tcp = client->tcp;
     exchange->edns = query->edns;
@@ -691,7 +691,7 @@ static void show_query(struct hm_dns_exchange *exchange, const struct hm_dns_ans
     struct hm_dns_transferrer *transferrer = answerer->transferrer;
     exchange->secondary =
         (query->type == HM_DNS_SOA || query->type == HM_DNS_IXFR || query->type == HM_DNS_AXFR) &&
-        asks && transferrer && transferrer->is_secondary &&
+        has_question && transferrer && transferrer->is_secondary &&
         transferrer->is_secondary(transferrer, client, query);
 }
 

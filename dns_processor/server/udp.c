@@ -43,7 +43,7 @@ static void batch_init(struct batch *batch)
 
 /* Adjusts the received control data so that the response is sent from the query's destination
  * address. The routing table selects the interface, except for link-local IPv6 addresses. */
-static void answer_from_there(struct msghdr *header)
+static void set_response_source(struct msghdr *header)
 {
     struct cmsghdr *control = CMSG_FIRSTHDR(header);
     if (!control) {
@@ -100,7 +100,7 @@ static size_t submit_update(struct hm_dns_udp *udp, int fd, struct msghdr *heade
                                  .fd = fd,
                                  .to_size = header->msg_namelen,
                                  .control_size = header->msg_controllen};
-    answer_from_there(header);
+    set_response_source(header);
     memcpy(&later.to, header->msg_name, header->msg_namelen);
     memcpy(later.control, header->msg_control, header->msg_controllen);
     const struct hm_dns_tsig_keys *keys = __atomic_load_n(&answerer->keys, __ATOMIC_ACQUIRE);
@@ -154,7 +154,7 @@ static bool serve_batch(struct hm_dns_udp *udp, struct batch *batch, int fd)
         if (size == 0) {
             continue;
         }
-        answer_from_there(header);
+        set_response_source(header);
         batch->out_part[i].iov_len = size;
         batch->out[ready].msg_hdr = *header;
         batch->out[ready].msg_hdr.msg_iov = &batch->out_part[i];

@@ -14,19 +14,20 @@ static void replace_service(struct hm_http_call *call, const struct hm_message *
 {
     struct hm_http_instance before;
     const struct hm_name *name = &read->announce.service;
-    bool there = hm_http_instances_find(reply, read->id, &before) &&
-                 (!hm_name_is(name, read->id) ||
-                  hm_http_grant_covers(call->grant, before.instance->service.text));
+    bool is_found = hm_http_instances_find(reply, read->id, &before) &&
+                    (!hm_name_is(name, read->id) ||
+                     hm_http_grant_covers(call->grant, before.instance->service.text));
     /* The permission check is repeated so that a denial is logged. */
-    if (there && (!hm_http_covers(call, before.instance->service.text) ||
-                  !hm_http_covers(call, name->text))) {
+    if (is_found && (!hm_http_covers(call, before.instance->service.text) ||
+                     !hm_http_covers(call, name->text))) {
         return;
     }
-    struct hm_addr at = there ? hm_tags_address(before.instance->tags, before.instance->tags_count)
-                              : read->instance.addr;
-    if (there && !(hm_name_equal(&before.instance->service, name) &&
-                   hm_addr_same_ip(&at, &read->instance.addr) &&
-                   before.instance->addr.port == read->announce.port)) {
+    struct hm_addr at = is_found
+                            ? hm_tags_address(before.instance->tags, before.instance->tags_count)
+                            : read->instance.addr;
+    if (is_found && !(hm_name_equal(&before.instance->service, name) &&
+                      hm_addr_same_ip(&at, &read->instance.addr) &&
+                      before.instance->addr.port == read->announce.port)) {
         hm_consul_add_step(call, hm_consul_step(before.instance, HM_WITHDRAW));
     }
     hm_consul_register(call, read);

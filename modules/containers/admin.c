@@ -17,7 +17,7 @@ static void check_reader(struct hm_admin_call *call)
         !hm_admin_status_field(call, "services")) {
         return;
     }
-    hm_unit_look(UNIT, &reader);
+    hm_unit_query(UNIT, &reader);
     if (strcmp(reader.active, "active") != 0) {
         hm_admin_note(call,
                       "%s is running, but its containers are not registered from their labels. To "
@@ -33,7 +33,7 @@ static void disable_reader(struct hm_admin_call *call)
     struct hm_unit unit = {0};
     HM_LOCAL(hm_buf, error);
     if (hm_systemd_runs()) {
-        hm_unit_look(UNIT ".service", &unit);
+        hm_unit_query(UNIT ".service", &unit);
     }
     if (!unit.enabled && unit.pid == 0) {
         return;

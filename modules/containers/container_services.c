@@ -309,13 +309,14 @@ static enum hm_health find_fault(const struct hm_container *container,
         strcmp(status, "healthy") == 0 ||
         HM_FIND(announce->tags + 1, announce->tags_count - 1, tag,
                 hm_bytes_has_prefix(hm_name_bytes(&tag->name), hm_bytes_of_text(HM_CHECK_TAG)));
-    bool looks = container->stops_until || (port && !is_known && now >= label->open_until);
-    if (looks && !(port && hm_port_lookup_is_inside(container->pid, port))) {
+    bool must_check_port =
+        container->stops_until || (port && !is_known && now >= label->open_until);
+    if (must_check_port && !(port && hm_port_lookup_is_inside(container->pid, port))) {
         hm_buf_printf(why, "nothing is listening on container port %u%s", port,
                       container->stops_until ? " because the container is stopping" : "");
         return HM_HEALTH_CLOSED;
     }
-    label->open_until = looks ? now + open_ms : label->open_until;
+    label->open_until = must_check_port ? now + open_ms : label->open_until;
     if (is_known || *status == '\0' || strcmp(status, "none") == 0) {
         return HM_HEALTH_PASSING;
     }

@@ -56,8 +56,8 @@ static int file_failed(struct output *output)
  * or a link. */
 static bool is_replaceable(const char *file)
 {
-    struct stat there;
-    return lstat(file, &there) != 0 || S_ISREG(there.st_mode);
+    struct stat existing;
+    return lstat(file, &existing) != 0 || S_ISREG(existing.st_mode);
 }
 
 static int open_output(struct output *output)

@@ -406,15 +406,15 @@ static enum hm_status restore_all(struct restore *restore, struct hm_backup_chec
                                   const struct hm_given *given, bool *done, struct hm_buf *error)
 {
     const char *directory = restore->target->directory;
-    bool there = access(directory, F_OK) == 0;
+    bool existed = access(directory, F_OK) == 0;
     enum hm_status status = check_backup(restore, check, error);
-    if (status == HM_OK && there) {
+    if (status == HM_OK && existed) {
         status = inspect_directory(restore, &check->file.head, error);
     }
     if (status != HM_OK || !is_wanted(restore, check, given)) {
         return status;
     }
-    if (!there) {
+    if (!existed) {
         status = inspect_directory(restore, &check->file.head, error);
     }
     if (status == HM_OK) {
@@ -423,7 +423,7 @@ static enum hm_status restore_all(struct restore *restore, struct hm_backup_chec
     }
     if (status == HM_OK) {
         hm_buf_clear(error);
-        status = hand_over(directory, !there, error);
+        status = hand_over(directory, !existed, error);
     }
     *done = status == HM_OK;
     return status;

@@ -46,7 +46,7 @@ bool hm_dc_same_list(const struct hm_dc_list *a, const struct hm_dc_list *b);
 /* Aborts the current plan or promise. */
 void hm_dc_release(struct hm_dc_record *own);
 /* Applies another DC's request to `own`. Returns HM_OK if it is accepted, or else an error with
- * the reason in `why`. `own` may change in both cases, and may then point into `ask` and
+ * the reason in `why`. `own` may change in both cases, and may then point into `request` and
  * `arena`. */
 enum hm_status hm_dc_receive(struct hm_dc_record *own, const struct hm_dc_request *request,
                              struct hm_arena *arena, struct hm_buf *why);

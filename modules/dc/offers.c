@@ -166,11 +166,11 @@ static bool find_nginx(const struct hm_module_ctx *ctx, const char *site,
     const struct hm_module_record *record;
     struct hm_gip_addrs vips = {.count = 0};
     struct hm_addr addr, unused;
-    bool is_there = false;
+    bool is_found = false;
     for (size_t index = 0; (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &index));) {
         bool is_it = hm_consumer_has_role(record, "nginx", &addr) &&
                      !hm_consumer_has_role(record, HM_NGINX_NO_SITES, &unused);
-        is_there |= is_it;
+        is_found |= is_it;
         if (is_it && !hm_addr_is_none(&addr)) {
             add_addr(addrs, addr);
         }
@@ -184,7 +184,7 @@ static bool find_nginx(const struct hm_module_ctx *ctx, const char *site,
     }
     vips.is_healthy = addrs->is_healthy;
     *addrs = vips.count ? vips : *addrs;
-    return is_there;
+    return is_found;
 }
 
 struct hm_gip_addrs hm_gip_local_addrs(const struct hm_module_ctx *ctx, const char *name,

@@ -20,7 +20,7 @@ void hm_check_backups(struct hm_doctor *doctor)
     struct stat copied;
     HM_LOCAL(hm_buf, settings);
     if (doctor->systemd && hm_doctor_has_role(doctor, "control")) {
-        hm_unit_look("hivemind-backup.timer", &timer);
+        hm_unit_query("hivemind-backup.timer", &timer);
     }
     if (strcmp(timer.file, "disabled") == 0) {
         hm_doctor_note(
@@ -30,7 +30,7 @@ void hm_check_backups(struct hm_doctor *doctor)
     if (!timer.enabled) {
         return;
     }
-    hm_unit_look("hivemind-backup.service", &service);
+    hm_unit_query("hivemind-backup.service", &service);
     (void)stat(HM_SETUP_BACKUPS "/control.backup", &last);
     (void)hm_text_read(SETTINGS, &settings);
     if (strcmp(service.active, "activating") != 0 &&

@@ -156,13 +156,13 @@ static void report_unhealthy(struct hm_doctor *doctor)
  * only at startup. A revoked node also needs a new key. */
 static void fix_token_file(struct hm_doctor *doctor, const char *path)
 {
-    HM_LOCAL(hm_buf, shown);
+    HM_LOCAL(hm_buf, redacted_path);
     HM_LOCAL(hm_buf, key_removal);
-    hm_hide_secrets(&shown, path); /* the token itself may be in place of the path */
+    hm_hide_secrets(&redacted_path, path); /* the token itself may be in place of the path */
     hm_doctor_fix(doctor,
                   "head -n 1 | install -m 600 -o %s /dev/stdin %s  # paste a token; get one with "
                   "`hivemind token create --name %s` on a control node",
-                  doctor->user, hm_buf_text(&shown), doctor->place.name.text);
+                  doctor->user, hm_buf_text(&redacted_path), doctor->place.name.text);
     hm_buf_printf(&key_removal, "rm -f %s/" HM_NODE_KEY_FILE, doctor->data_word);
     bool is_revoked = hm_doctor_status_field(doctor, "joining.revoked");
     hm_doctor_fix_restart_with(doctor, is_revoked ? hm_buf_text(&key_removal) : NULL);
@@ -265,7 +265,7 @@ static void check_voter_count(struct hm_doctor *doctor)
 /* Returns true if the path test has a result for datagrams from this peer to the examined node. */
 static bool has_inbound_result(const struct hm_neighbour *neighbour)
 {
-    return neighbour->back[HM_PACKETS_UDP] != HM_WAY_UNKNOWN;
+    return neighbour->inbound[HM_PACKETS_UDP] != HM_WAY_UNKNOWN;
 }
 
 /* Reports a control node that is unresponsive or is not participating. */

@@ -57,7 +57,7 @@ struct hm_neighbour {
     bool is_control;
     const char *joined_by; /* the `join` entry that resolves to it; NULL: none */
     enum hm_connection_result dial;
-    enum hm_way there[HM_PACKETS_KINDS], back[HM_PACKETS_KINDS];
+    enum hm_way outbound[HM_PACKETS_KINDS], inbound[HM_PACKETS_KINDS];
     int64_t clock_ms; /* how far its clock is ahead of this machine's */
     bool has_clock;
 };

@@ -89,16 +89,18 @@ static void evaluate_path(const struct hm_doctor *doctor, const struct hm_path *
 {
     bool is_greeted = to->dial == HM_CONNECTION_GREETED ||
                       (to->dial == HM_CONNECTION_ACCEPTED && !doctor->has_key);
-    bool lives = path->back || (is_deaf && is_greeted);
+    bool lives = path->inbound || (is_deaf && is_greeted);
     bool refused = to->dial >= HM_CONNECTION_REFUSED;
-    to->there[HM_PACKETS_UDP] = way_of(path->there & HM_PATH_DATAGRAM, path->back);
-    to->there[HM_PACKETS_TCP] = way_of(!refused && path->there & HM_PATH_STREAM, path->back);
-    to->back[HM_PACKETS_UDP] = way_of(path->back & HM_PATH_DATAGRAM, lives);
-    to->back[HM_PACKETS_TCP] = way_of(path->back & HM_PATH_STREAM, lives);
-    to->there[HM_PACKETS_FULL] = way_of(path->there & HM_PATH_FULL, path->there & HM_PATH_DATAGRAM);
-    to->back[HM_PACKETS_FULL] =
-        way_of(path->back & HM_PATH_FULL,
-               path->back & HM_PATH_DATAGRAM && path->there & (HM_PATH_FULL | HM_PATH_STREAM));
+    to->outbound[HM_PACKETS_UDP] = way_of(path->outbound & HM_PATH_DATAGRAM, path->inbound);
+    to->outbound[HM_PACKETS_TCP] =
+        way_of(!refused && path->outbound & HM_PATH_STREAM, path->inbound);
+    to->inbound[HM_PACKETS_UDP] = way_of(path->inbound & HM_PATH_DATAGRAM, lives);
+    to->inbound[HM_PACKETS_TCP] = way_of(path->inbound & HM_PATH_STREAM, lives);
+    to->outbound[HM_PACKETS_FULL] =
+        way_of(path->outbound & HM_PATH_FULL, path->outbound & HM_PATH_DATAGRAM);
+    to->inbound[HM_PACKETS_FULL] =
+        way_of(path->inbound & HM_PATH_FULL, path->inbound & HM_PATH_DATAGRAM &&
+                                                 path->outbound & (HM_PATH_FULL | HM_PATH_STREAM));
     to->has_clock = path->wall_ms != 0;
     to->clock_ms = (int64_t)(path->wall_ms - path->own_ms);
 }
@@ -148,7 +150,7 @@ void hm_doctor_try_neighbours(struct hm_doctor *doctor)
                        hm_doctor_number(doctor, "epoch") > HM_EPOCH_RECOVERY;
     bool is_deaf = !is_cut_off && !is_restored &&
                    !HM_FIND(paths->paths, paths->paths_count, path,
-                            path->back && !hm_addr_same_ip(&path->addr, &own));
+                            path->inbound && !hm_addr_same_ip(&path->addr, &own));
     for (uint32_t i = 0; i < paths->paths_count; i++) {
         struct hm_neighbour *neighbour = find_neighbour(doctor, &paths->paths[i].addr);
         if (neighbour) {

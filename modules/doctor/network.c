@@ -17,13 +17,13 @@ void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *ou
 /* Appends the peers for which packets are lost in one direction, as NUL-terminated text. Returns
  * the first such peer, or NULL. Sets `*all` if several paths fail and none works. */
 static const struct hm_neighbour *list_lost(const struct hm_doctor *doctor, enum hm_packets packets,
-                                            bool back, struct hm_buf *out, bool *all)
+                                            bool is_inbound, struct hm_buf *out, bool *all)
 {
     const struct hm_neighbour *first = NULL;
     size_t lost = 0;
     size_t open = 0;
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        enum hm_way way = (back ? neighbour->back : neighbour->there)[packets];
+        enum hm_way way = (is_inbound ? neighbour->inbound : neighbour->outbound)[packets];
         open += way == HM_WAY_OPEN;
         if (way == HM_WAY_CLOSED) {
             hm_neighbour_append(neighbour, out);
@@ -77,10 +77,10 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
 {
     uint16_t port = hm_doctor_address(doctor).port;
     const char *obstacle = hm_doctor_status_field(doctor, "joining.obstacle");
-    HM_LOCAL(hm_buf, there);
+    HM_LOCAL(hm_buf, outbound);
     HM_LOCAL(hm_buf, back);
     bool all;
-    const struct hm_neighbour *to = list_lost(doctor, packets, false, &there, &all);
+    const struct hm_neighbour *to = list_lost(doctor, packets, false, &outbound, &all);
     const struct hm_neighbour *from = list_lost(doctor, packets, true, &back, &all);
     if (doctor->verdict && strstr(doctor->verdict, "the control plane was restored there")) {
         return; /* other nodes ignore a node that is not admitted */
@@ -92,7 +92,7 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
     }
     if (to) {
         hm_doctor_problem(doctor, "outgoing %s from this machine do not arrive at %s", what,
-                          (char *)there.data);
+                          (char *)outbound.data);
         fix_way(doctor, protocol, to->addr.port, true, to);
     }
     if (obstacle && strstr(obstacle, protocol)) {
@@ -120,8 +120,8 @@ void hm_check_tcp(struct hm_doctor *doctor)
 
 static bool full_lost(const struct hm_neighbour *neighbour)
 {
-    return neighbour->there[HM_PACKETS_FULL] == HM_WAY_CLOSED ||
-           neighbour->back[HM_PACKETS_FULL] == HM_WAY_CLOSED;
+    return neighbour->outbound[HM_PACKETS_FULL] == HM_WAY_CLOSED ||
+           neighbour->inbound[HM_PACKETS_FULL] == HM_WAY_CLOSED;
 }
 
 /* Returns the largest common MTU at which packets arrive. */
@@ -137,8 +137,8 @@ static uint32_t find_mtu(const struct hm_doctor *doctor, const struct hm_neighbo
 
 static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbour *to)
 {
-    return to->there[HM_PACKETS_FULL] == HM_WAY_CLOSED ||
-           (to->dial == HM_CONNECTION_GREETED && to->there[HM_PACKETS_TCP] != HM_WAY_CLOSED &&
+    return to->outbound[HM_PACKETS_FULL] == HM_WAY_CLOSED ||
+           (to->dial == HM_CONNECTION_GREETED && to->outbound[HM_PACKETS_TCP] != HM_WAY_CLOSED &&
             !hm_connection_probe_packet_size(&to->addr, &doctor->key, 0));
 }
 
@@ -174,7 +174,7 @@ void hm_check_mtu(struct hm_doctor *doctor)
         }
     }
     for (size_t i = 0; i < doctor->neighbour_count; i++) {
-        if (doctor->neighbours[i].back[HM_PACKETS_FULL] == HM_WAY_CLOSED) {
+        if (doctor->neighbours[i].inbound[HM_PACKETS_FULL] == HM_WAY_CLOSED) {
             report_mtu(doctor, &doctor->neighbours[i], false);
         }
     }

@@ -171,7 +171,7 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
                     hm_buf_text(&several));
     } else if (!find_only_file(doctor->file)) {
         struct hm_unit unit; /* if the unit is enabled, its configuration file was lost */
-        hm_unit_look("hivemind.service", &unit);
+        hm_unit_query("hivemind.service", &unit);
         snprintf(doctor->file, sizeof doctor->file, "%s", unit.enabled ? HM_DOCTOR_FILE : "");
     }
     return several.size == 0;
@@ -183,7 +183,7 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
 static void read_unit(struct hm_doctor *doctor, const char *name)
 {
     struct hm_unit unit;
-    hm_unit_look(name, &unit);
+    hm_unit_query(name, &unit);
     bool masked = strncmp(unit.file, "masked", 6) == 0;
     if (!(unit.known || masked) || (doctor->pid && unit.pid != doctor->pid)) {
         return;

@@ -70,9 +70,9 @@ static void presume_passed(struct hm_host *host, uint64_t joined)
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     const struct hm_node_passed *passed = &message.node_passed;
-    bool is_there = hm_message_decode_only(hm_buf_view(&host->passed), HM_MSG_node_passed, &arena,
-                                           &message) == HM_OK;
-    for (size_t i = 0; is_there && i < host->settings.services.count; i++) {
+    bool is_decoded = hm_message_decode_only(hm_buf_view(&host->passed), HM_MSG_node_passed, &arena,
+                                             &message) == HM_OK;
+    for (size_t i = 0; is_decoded && i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
         enum hm_health before = HM_HEALTH_UNKNOWN;
         for (enum hm_health one = HM_HEALTH_PASSING; one <= HM_HEALTH_FAILING; one++) {

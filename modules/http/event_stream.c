@@ -200,7 +200,7 @@ static void pump_feed(struct hm_http_feed *feed)
     feed->round += (news & HM_HTTP_FEED_CLOSED) != 0;
     if (!feed->requested && !feed->failed) {
         feed->requested = true;
-        feed->source->ask(feed);
+        feed->source->request_events(feed);
     }
     struct hm_http_event_stream *at;
     LIST_FOREACH(at, &feed->streams, others) {

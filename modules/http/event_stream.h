@@ -25,7 +25,7 @@ struct hm_http_feed;
 /* Where the events of a feed come from. */
 struct hm_http_feed_source {
     /* Requests more events. The reply must go to hm_http_feed_reply. */
-    void (*ask)(struct hm_http_feed *feed);
+    void (*request_events)(struct hm_http_feed *feed);
     /* Adds the events in a reply to the feed. Returns false if the reply is an error or invalid. */
     bool (*deliver)(struct hm_http_feed *feed, enum hm_status status, struct hm_bytes body);
 };

@@ -118,9 +118,9 @@ static void release_waiting(struct hm_module_ctx *ctx)
     hm_ms next = HM_NEVER;
     for (size_t i = http->waiting_count; i > 0; i--) {
         struct waiting one = http->waiting[i - 1];
-        bool there = one.wait.watched ? atomic_load(one.wait.watched) > one.wait.index
-                                      : host && host->index >= one.wait.index;
-        if (there || now >= one.until) {
+        bool has_reached_index = one.wait.watched ? atomic_load(one.wait.watched) > one.wait.index
+                                                  : host && host->index >= one.wait.index;
+        if (has_reached_index || now >= one.until) {
             http->waiting[i - 1] = http->waiting[--http->waiting_count];
             one.wait.deliver(one.wait.user, &(struct hm_reply){.status = HM_OK});
         } else if (one.until < next) {
@@ -163,7 +163,7 @@ struct covered {
     struct hm_name service; /* the last one: an instance comes once for each address */
     uint16_t port;
     unsigned count;
-    bool there; /* the service of the question is announced already */
+    bool is_announced; /* the service of the question is announced already */
 };
 
 static void count_covered(void *context, const struct hm_module_instance *instance)
@@ -175,8 +175,9 @@ static void count_covered(void *context, const struct hm_module_instance *instan
     covered->service = *instance->service;
     covered->port = port;
     covered->count += !again && hm_http_grant_covers(request->grant, instance->service->text);
-    covered->there = covered->there || (port == request->port &&
-                                        hm_name_equal(&request->announces, instance->service));
+    covered->is_announced =
+        covered->is_announced ||
+        (port == request->port && hm_name_equal(&request->announces, instance->service));
 }
 
 /* Returns true if the token's quota allows another service on this host. Otherwise rejects the
@@ -189,7 +190,7 @@ static bool has_room(struct hm_module_ctx *ctx, const struct hm_http_node_reques
     if (request->grant && member) {
         hm_module_host_instances(ctx, &member->name, count_covered, &covered);
     }
-    if (covered.there || covered.count < HM_HTTP_SCOPED_SERVICES_MAX) {
+    if (covered.is_announced || covered.count < HM_HTTP_SCOPED_SERVICES_MAX) {
         return true;
     }
     HM_LOCAL(hm_buf, why);

@@ -132,10 +132,10 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
 /* ---- the routes ---- */
 
 /* clang-format off */
-#define HM_OPERATION(operation, asks, answers, ...)                                                \
-    static const struct hm_message operation##_question = asks;                                    \
+#define HM_OPERATION(operation, request_message, reply_kind, ...)                                                \
+    static const struct hm_message operation##_question = request_message;                                    \
     static const struct hm_conf_key operation##_keys[] = {__VA_ARGS__};                            \
-    enum { operation##_answer = HM_MSG_##answers };
+    enum { operation##_answer = HM_MSG_##reply_kind };
 #define HM_ARGUMENT(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
 #define HM_OPTION(name, letter, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
 #define HM_QUERY HM_ARGUMENT

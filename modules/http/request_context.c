@@ -43,7 +43,7 @@ static void query_node(struct hm_http_api *api, const struct hm_http_node_reques
     struct hm_http_node_request *request = hm_alloc(1, sizeof *request);
     *request = *requested;
     request->timeout_ms = HM_HTTP_WAIT_MS + wait_ms + EXTRA_WAIT_MS;
-    post_to_node(api, api->node->ask, request);
+    post_to_node(api, api->node->handle_request, request);
 }
 
 static void drop_body(struct hm_http_api *api, struct hm_buf *body)

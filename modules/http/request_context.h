@@ -27,7 +27,7 @@ struct hm_http_node_request {
     void *user;
     /* If set, runs on the node's thread instead of a query to a role. If it sets `write` to a
      * write id (hm_module_write), that write's result is the reply. Otherwise the reply is the
-     * returned status and `said`. */
+     * returned status and `output`. */
     enum hm_status (*run)(struct hm_module_ctx *ctx, struct hm_http_call *call,
                           struct hm_buf *reply_text, uint64_t *write);
     struct hm_name role; /* empty: the node */
@@ -63,8 +63,9 @@ struct hm_http_wait {
 /* Functions that the HTTP thread posts to the node's thread (hm_module_post). Each frees its
  * argument. `ctx` is NULL if the node has stopped. */
 struct hm_http_node {
-    void (*ask)(struct hm_module_ctx *ctx, void *question); /* a struct hm_http_node_request */
-    void (*await)(struct hm_module_ctx *ctx, void *wait);   /* a struct hm_http_wait */
+    void (*handle_request)(struct hm_module_ctx *ctx,
+                           void *question);               /* a struct hm_http_node_request */
+    void (*await)(struct hm_module_ctx *ctx, void *wait); /* a struct hm_http_wait */
     /* Writes an audit log line. `line` is a struct hm_buf. */
     void (*log)(struct hm_module_ctx *ctx, void *line);
 };

@@ -118,8 +118,9 @@ static json_t *schema_of_example(const json_t *example, const char *varying)
 
 static json_t *answer_schema(const struct hm_http_route *route, const json_t *example)
 {
-    bool shown = route->reply != HM_MSG_NONE && route->reply != HM_MSG_answer;
-    return shown ? hm_show_schema(route->reply) : schema_of_example(example, route->varying);
+    bool has_message_schema = route->reply != HM_MSG_NONE && route->reply != HM_MSG_answer;
+    return has_message_schema ? hm_show_schema(route->reply)
+                              : schema_of_example(example, route->varying);
 }
 
 /* Returns the operationId for generated clients: `getServicesByName` for GET /services/{name}. */

@@ -325,21 +325,23 @@ static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
     (void)!hm_program_run(command, TLS_MS, &result);
     struct hm_bytes rest = hm_buf_view(&result.output), line;
     while (hm_text_line(&rest, &line)) {
-        char text[600], host[64], place[64], name[300], shown[64] = "";
+        char text[600], host[64], place[64], name[300], served_expiry[64] = "";
         snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
-        if (sscanf(text, "%63s %63s %299s %63[^\n]", host, place, name, shown) < 3) {
+        if (sscanf(text, "%63s %63s %299s %63[^\n]", host, place, name, served_expiry) < 3) {
             continue;
         }
-        hm_doctor_problem(doctor,
-                          "nginx on %s presents %s%s for %s at %s; `hivemind https list` shows the "
-                          "expected certificate",
-                          host, *shown ? "a different certificate valid until " : "no certificate",
-                          shown, name, place);
+        hm_doctor_problem(
+            doctor,
+            "nginx on %s presents %s%s for %s at %s; `hivemind https list` shows the "
+            "expected certificate",
+            host, *served_expiry ? "a different certificate valid until " : "no certificate",
+            served_expiry, name, place);
         hm_doctor_fix_on(doctor, hm_name_of(host),
-                         *shown ? "grep -rn ssl_certificate /etc/nginx  # replace a fixed "
-                                  "certificate file with $hivemind_certificate"
-                                : "ss -ltn sport = :443  # check that nginx is listening and that "
-                                  "the firewall port is open");
+                         *served_expiry
+                             ? "grep -rn ssl_certificate /etc/nginx  # replace a fixed "
+                               "certificate file with $hivemind_certificate"
+                             : "ss -ltn sport = :443  # check that nginx is listening and that "
+                               "the firewall port is open");
     }
 }
 

@@ -195,7 +195,7 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
     enum hm_status status = HM_OK;
     struct timespec now;
     clock_gettime(CLOCK_REALTIME, &now);
-    hm_unit_look(UNIT, &unit);
+    hm_unit_query(UNIT, &unit);
     bool active = strcmp(unit.active, "active") == 0;
     enum hm_status node = hm_setup_query_nginx(steps->plan, NULL);
     changed = changed || node == HM_REMOVED || node == HM_UNREACHABLE ||

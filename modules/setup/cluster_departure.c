@@ -161,7 +161,7 @@ int hm_setup_stop_unit(const char *name)
 {
     struct hm_unit unit;
     struct hm_buf error = {0};
-    hm_unit_look(name, &unit);
+    hm_unit_query(name, &unit);
     return !unit.known || hm_went_well(hm_unit_run_verb("stop", NULL, name, &error), &error)
                ? EXIT_OK
                : EXIT_FAILED;

@@ -178,7 +178,7 @@ void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_bu
                   "    port: %u\n",
                   plan->http_port);
     /* A manually edited file may lack the location that the check requests. */
-    if (hm_made_file_look(HM_SETUP_NGINX_SITES, (struct hm_bytes){0}) != HM_MADE_EDITED ||
+    if (hm_made_file_check(HM_SETUP_NGINX_SITES, (struct hm_bytes){0}) != HM_MADE_EDITED ||
         (hm_text_read(HM_SETUP_NGINX_SITES, &sites) &&
          strstr(hm_buf_text(&sites), HM_SETUP_NGINX_ALIVE))) {
         hm_buf_append_text(out, "    check: {http: " HM_SETUP_NGINX_ALIVE

@@ -46,7 +46,7 @@ struct peer {
 };
 
 struct requesting {
-    const struct hm_enroll_build_request *ask;
+    const struct hm_enroll_build_request *request;
     struct peer peers[PEERS_MAX];
     size_t count;
     uint8_t machine[HM_ENROLL_SECRET_BYTES]; /* secret of this machine */
@@ -123,7 +123,7 @@ static enum hm_status find_peers(struct requesting *requesting, struct hm_buf *e
 {
     HM_LOCAL(hm_buf, list);
     HM_LOCAL(hm_buf, unresolved);
-    hm_buf_append(&list, requesting->ask->addresses.data, requesting->ask->addresses.size);
+    hm_buf_append(&list, requesting->request->addresses.data, requesting->request->addresses.size);
     char *rest = hm_buf_text(&list);
     for (char *word; (word = strsep(&rest, ",")) != NULL;) {
         if (*word) {
@@ -151,15 +151,15 @@ static void renew_request(struct requesting *requesting, struct peer *peer, hm_m
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
     HM_LOCAL(hm_node_key, key);
     hm_node_key_init(&key, requesting->machine);
-    hm_token_public(requesting->ask->token, public_key);
+    hm_token_public(requesting->request->token, public_key);
     hm_message_encode(
         &body,
         &HM_MSG(request_enroll, .public_key = {public_key, sizeof public_key},
-                .key = {key.public_key, sizeof key.public_key}, .roles = requesting->ask->roles,
-                .roles_count = requesting->ask->role_count, .name = requesting->ask->name,
-                .control = requesting->ask->may_control, .challenge = peer->challenge));
+                .key = {key.public_key, sizeof key.public_key}, .roles = requesting->request->roles,
+                .roles_count = requesting->request->role_count, .name = requesting->request->name,
+                .control = requesting->request->may_control, .challenge = peer->challenge));
     randombytes_buf(peer->secret, sizeof peer->secret);
-    hm_enroll_build_request(requesting->ask->token, peer->secret, hm_buf_view(&body),
+    hm_enroll_build_request(requesting->request->token, peer->secret, hm_buf_view(&body),
                             peer->question);
     hm_enroll_prove(requesting->machine, peer->question);
     peer->wait_ms = REPEAT_MS;
@@ -260,7 +260,7 @@ static enum hm_status handle_reply(struct requesting *requesting, struct peer *p
         return status;
     }
     peer->why = 0;
-    if (hm_enroll_open(requesting->ask->token, peer->secret, peer->question,
+    if (hm_enroll_open(requesting->request->token, peer->secret, peer->question,
                        (struct hm_bytes){frame, (size_t)size}, &key, &has_key, &bytes) == HM_OK &&
         hm_message_decode_only(hm_signature_cut(hm_buf_view(&bytes)), HM_MSG_enroll_answer, &arena,
                                &message) == HM_OK) {
@@ -268,7 +268,7 @@ static enum hm_status handle_reply(struct requesting *requesting, struct peer *p
         hm_message_make_plain(&message, &arena);
         bool is_authentic = hm_enroll_is_authentic(&key, peer->question, hm_buf_view(&bytes));
         bool is_enrolled = has_key && answer->status == HM_OK && answer->controls_count > 0;
-        bool has_roles = requesting->ask->reads_roles && answer->challenges_count;
+        bool has_roles = requesting->request->reads_roles && answer->challenges_count;
         if (is_authentic && (is_enrolled || has_roles)) {
             copy_enrollment(answer, peer, &key, out);
             status = HM_OK;
@@ -295,7 +295,7 @@ static enum hm_status exchange_messages(struct requesting *requesting, struct hm
     for (size_t i = 0; i < requesting->count; i++) {
         struct peer *peer = &requesting->peers[i];
         if (now >= peer->request_at) {
-            send_request(requesting->ask->token, peer, now);
+            send_request(requesting->request->token, peer, now);
         }
         next = hm_min(peer->request_at, next);
         fds[i] = (struct pollfd){.fd = peer->fd, .events = POLLIN};
@@ -406,7 +406,7 @@ static enum hm_status explain_error(struct requesting *requesting, struct hm_buf
 enum hm_status hm_enroll(const struct hm_enroll_build_request *request, struct hm_enrolled *out,
                          struct hm_buf *error)
 {
-    struct requesting requesting = {.ask = request};
+    struct requesting requesting = {.request = request};
     if (sodium_init() < 0) {
         hm_buf_append_text(error, "cannot get random bytes from the operating system");
         return HM_IO;

@@ -64,9 +64,9 @@ struct hm_enrolled {
  *   HM_IO            a system call failed
  *
  * Call hm_process_hide_memory first. */
-HM_MUST_USE enum hm_status hm_enroll(const struct hm_enroll_build_request *ask,
+HM_MUST_USE enum hm_status hm_enroll(const struct hm_enroll_build_request *request,
                                      struct hm_enrolled *out, struct hm_buf *error);
-/* Derives the seed of the node key that the machine enrolls if `ask->node_key` is NULL. */
-void hm_enroll_derive_key(const struct hm_enroll_build_request *ask, uint8_t out[HM_KEY_BYTES]);
+/* Derives the seed of the node key that the machine enrolls if `request->node_key` is NULL. */
+void hm_enroll_derive_key(const struct hm_enroll_build_request *request, uint8_t out[HM_KEY_BYTES]);
 /* Wipes the whole struct, including the cluster key. */
 void hm_enrolled_wipe(struct hm_enrolled *enrolled);

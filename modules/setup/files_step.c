@@ -49,7 +49,7 @@ int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm
     struct hm_buf error = {0};
     hm_made_file_seal(steps->plan->request->command, hm_buf_view(text), &sealed);
     *out =
-        (struct hm_setup_file){.path = path, .was = hm_made_file_look(path, hm_buf_view(&sealed))};
+        (struct hm_setup_file){.path = path, .was = hm_made_file_check(path, hm_buf_view(&sealed))};
     enum hm_status status = HM_OK;
     if (out->was == HM_MADE_EDITED) {
         printf("  kept %s because you edited it; --dry-run shows the generated version\n", path);
@@ -233,9 +233,9 @@ int hm_setup_step_key(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
     struct hm_buf error = {0};
-    bool there = access(HM_SETUP_KEY, F_OK) == 0;
+    bool key_exists = access(HM_SETUP_KEY, F_OK) == 0;
     bool needed = plan->cluster != 0 || plan->settings.join_count > 0;
-    return complain_of(there                           ? check_key(steps, &error)
+    return complain_of(key_exists                      ? check_key(steps, &error)
                        : needed && !plan->request->key ? refuse_new_key(plan, &error)
                                                        : write_key(steps, &error),
                        &error);

@@ -38,12 +38,12 @@ static void stop_forwarding(bool prints)
 static void warn_unit_enabled(void)
 {
     struct hm_unit unit;
-    hm_unit_look(HM_SETUP_UNIT, &unit);
+    hm_unit_query(HM_SETUP_UNIT, &unit);
     if (unit.enabled) {
         printf("  The node will rejoin at the next boot. To prevent that, run:\n"
                "    systemctl disable hivemind\n");
     }
-    hm_unit_look(HM_SETUP_TIMER, &unit);
+    hm_unit_query(HM_SETUP_TIMER, &unit);
     if (unit.enabled) {
         printf("  The daily backup fails without a control node on this machine. To disable it, "
                "run:\n"
@@ -74,7 +74,7 @@ void hm_client_await_end(const struct hm_client *client)
     struct hm_unit unit;
     (void)poll(&(struct pollfd){.fd = client->control.fd, .events = POLLIN}, 1, 2 * COMMIT_MS);
     do {
-        hm_unit_look(HM_SETUP_UNIT, &unit);
+        hm_unit_query(HM_SETUP_UNIT, &unit);
     } while (strcmp(unit.active, "deactivating") == 0 ||
              (unit.pid && kill(unit.pid, 0) < 0 && errno == ESRCH));
 }

@@ -72,7 +72,7 @@ static int start_unit(struct hm_setup_steps *steps)
 {
     struct hm_unit unit;
     struct hm_buf error = {0};
-    hm_unit_look(HM_SETUP_UNIT, &unit);
+    hm_unit_query(HM_SETUP_UNIT, &unit);
     if (!unit.known) {
         hm_complain("systemd unit " HM_SETUP_UNIT " not found. Install the hivemind package (or "
                     "run `./build.sh install /usr`), then run:\n"
@@ -109,7 +109,7 @@ static void start_backups(struct hm_setup_steps *steps)
 {
     struct hm_unit unit;
     struct hm_buf error = {0};
-    hm_unit_look(HM_SETUP_TIMER, &unit);
+    hm_unit_query(HM_SETUP_TIMER, &unit);
     if (steps->plan->roles & HM_SETUP_CONTROL && strcmp(unit.file, "disabled") == 0 &&
         hm_went_well(hm_unit_run_verb("enable", "--now", HM_SETUP_TIMER, &error), &error)) {
         hm_setup_print(steps, "enabled " HM_SETUP_TIMER " for daily backups to " HM_SETUP_BACKUPS);
@@ -120,7 +120,7 @@ void hm_setup_stop_backups(void)
 {
     struct hm_unit unit;
     struct hm_buf error = {0};
-    hm_unit_look(HM_SETUP_TIMER, &unit);
+    hm_unit_query(HM_SETUP_TIMER, &unit);
     if (unit.enabled) {
         (void)hm_went_well(hm_unit_run_verb("disable", "--now", HM_SETUP_TIMER, &error), &error);
     }

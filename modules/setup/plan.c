@@ -489,7 +489,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
     }
     /* Unless it was edited, this file indicates an interrupted run. */
     bool is_begun =
-        hm_made_file_look(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_MADE_STALE;
+        hm_made_file_check(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_MADE_STALE;
     bool lacks_it =
         plan->configured && access(HM_SETUP_NGINX_NODE, F_OK) != 0 &&
         (plan->request->keeps_roles ? !is_begun

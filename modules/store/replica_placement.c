@@ -308,14 +308,14 @@ static double distance_km(const struct hm_module_ctx *ctx, const struct hm_name 
                           const struct hm_dataset *dataset)
 {
     struct hm_location here;
-    struct hm_location there;
+    struct hm_location other_location;
     double nearest = 1e9;
     if (!locate_node(ctx, node, &here)) {
         return 0;
     }
     for (uint32_t i = 0; i < dataset->replicas_count; i++) {
-        if (locate_node(ctx, &dataset->replicas[i].name, &there)) {
-            double distance = hm_location_distance_km(&here, &there);
+        if (locate_node(ctx, &dataset->replicas[i].name, &other_location)) {
+            double distance = hm_location_distance_km(&here, &other_location);
             nearest = distance < nearest ? distance : nearest;
         }
     }
@@ -400,15 +400,17 @@ static void remove_replica(struct draft *draft, size_t place)
 }
 
 /* Returns true if the replica's node is still a member with the store role. */
-static bool is_there(const struct hm_module_ctx *ctx, const struct hm_dataset_replica *replica)
+static bool is_store_member(const struct hm_module_ctx *ctx,
+                            const struct hm_dataset_replica *replica)
 {
     const struct hm_module_member *member = hm_module_find_member(ctx, &replica->node);
     return member && hm_module_member_has_role(member, HM_STORE_ROLE);
 }
 
-static bool is_any_there(const struct hm_module_ctx *ctx, const struct hm_dataset *dataset)
+static bool has_store_member(const struct hm_module_ctx *ctx, const struct hm_dataset *dataset)
 {
-    return HM_FIND(dataset->replicas, dataset->replicas_count, replica, is_there(ctx, replica));
+    return HM_FIND(dataset->replicas, dataset->replicas_count, replica,
+                   is_store_member(ctx, replica));
 }
 
 /* Marks a dataset as dropped. If none of its nodes is currently a store member, the caller keeps
@@ -478,7 +480,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         dataset->replicas_count = dataset->id ? dataset->replicas_count : 0;
         if (dataset->replicas_count) {
             hm_buf_printf(why, "dataset %s already exists", name);
-            if (!is_any_there(ctx, dataset)) {
+            if (!has_store_member(ctx, dataset)) {
                 hm_buf_printf(why,
                               ", but all its replicas are offline. Start node %s, or, if the "
                               "replicas are permanently lost, run `hivemind store drop %s` first",
@@ -497,7 +499,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         }
         return HM_OK;
     case HM_STORE_DROP:
-        drop_dataset(draft, is_any_there(ctx, dataset));
+        drop_dataset(draft, has_store_member(ctx, dataset));
         return HM_OK;
     case HM_STORE_ADD:
         if (place < dataset->replicas_count ||
@@ -627,7 +629,7 @@ void hm_store_on_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
         const struct hm_dataset *record = &one->record.dataset;
         if (one->own < record->replicas_count &&
             HM_FIND(record->replicas, record->replicas_count, other,
-                    other != &record->replicas[one->own] && is_there(ctx, other))) {
+                    other != &record->replicas[one->own] && is_store_member(ctx, other))) {
             hm_store_encode(&job->body,
                             &HM_STORE_MSG(store_manage, .what = HM_STORE_REMOVE,
                                           .dataset = one->name, .copies = record->copies,
@@ -653,7 +655,7 @@ bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_stor
     bool only = dataset->files != NULL;
     for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
         only &= i == dataset->own || dataset->peers[i].is_offline || !dataset->peers[i].whole_ms ||
-                !is_there(ctx, &dataset->record.dataset.replicas[i]);
+                !is_store_member(ctx, &dataset->record.dataset.replicas[i]);
     }
     return only;
 }
@@ -697,7 +699,7 @@ static void return_to_dataset(struct hm_module_ctx *ctx, const struct hm_store_d
         before->node = hm_module_node_id(ctx);
     }
     uint64_t now = hm_wall_ms();
-    bool may_add = now >= dataset->returns_ms && is_any_there(ctx, &draft.dataset);
+    bool may_add = now >= dataset->returns_ms && has_store_member(ctx, &draft.dataset);
     if (access(hm_buf_text(&path), F_OK) == 0 &&
         (before || (may_add && add_replica(ctx, &draft, own, (uint32_t)(now / 1000))))) {
         write_draft(ctx, &dataset->name, dataset->index, &draft);
@@ -710,7 +712,7 @@ bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_d
     HM_LOCAL(hm_buf, path);
     print_path(hm_module_state(ctx), &dataset->name, dataset->record.dataset.id, &path);
     return (uint64_t)hm_wall_ms() < dataset->returns_ms + DELAY_MS &&
-           is_any_there(ctx, &dataset->record.dataset) && strcmp(hm_buf_text(&path), file) == 0;
+           has_store_member(ctx, &dataset->record.dataset) && strcmp(hm_buf_text(&path), file) == 0;
 }
 
 void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
@@ -721,7 +723,7 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
     size_t gone = count;
     size_t given_up = count;
     size_t stand_in = count;
-    uint32_t there = 0;
+    uint32_t member_count = 0;
     struct draft draft;
     /* No command deletes a record, so this dataset was created after the backup that was
      * restored. */
@@ -745,23 +747,24 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         if (offline_ms < STAND_IN_MS && i < dataset->own) {
             return; /* the first live replica is responsible for repairs */
         }
-        there += offline_ms < STAND_IN_MS;
+        member_count += offline_ms < STAND_IN_MS;
         gone = offline_ms >= STAND_IN_MS ? i : gone;
-        given_up = offline_ms >= GIVEN_UP_MS && !is_there(ctx, &dataset->record.dataset.replicas[i])
-                       ? i
-                       : given_up;
+        given_up =
+            offline_ms >= GIVEN_UP_MS && !is_store_member(ctx, &dataset->record.dataset.replicas[i])
+                ? i
+                : given_up;
         bool may_go = dataset->record.dataset.replicas[i].added && has_all_of(dataset, i);
         stand_in = may_go ? i : stand_in;
     }
     begin_draft(&draft, dataset);
     if (given_up < count) {
         remove_replica(&draft, given_up);
-    } else if (there < dataset->record.dataset.copies) {
+    } else if (member_count < dataset->record.dataset.copies) {
         if (now < dataset->followed_ms + SETTLE_MS ||
             !add_replica(ctx, &draft, &(struct hm_name){0}, (uint32_t)(now / 1000))) {
             return;
         }
-    } else if (gone == count && there > dataset->record.dataset.copies && stand_in < count) {
+    } else if (gone == count && member_count > dataset->record.dataset.copies && stand_in < count) {
         remove_replica(&draft, stand_in);
     } else {
         return;
@@ -804,7 +807,7 @@ static void describe_replica(const struct hm_module_ctx *ctx,
     hm_utf8_put_json(out, replica->name.text, replica->name.size);
     hm_buf_printf(out, ",\"state\":\"%s\"",
                   is_own                              ? hm_store_state(dataset)
-                  : !is_there(ctx, replica)           ? "gone"
+                  : !is_store_member(ctx, replica)    ? "gone"
                   : peer->is_offline                  ? "unreachable"
                   : dataset->files && !peer->whole_ms ? hm_status_text(HM_NOT_READY)
                                                       : "ready");

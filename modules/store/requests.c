@@ -362,9 +362,9 @@ static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_store_job *jo
     /* The hash is independent of the sender. */
     uint64_t hash = hm_hash(job->deadline_ms ^ job->order.limit, hm_buf_view(&job->body));
     uint64_t *kept = &((struct hm_store *)hm_module_state(ctx))->passed[hash % HM_STORE_PASSED];
-    bool is_there = job->is_forwarded && *kept == hash;
+    bool is_duplicate = job->is_forwarded && *kept == hash;
     *kept = hash;
-    return is_there;
+    return is_duplicate;
 }
 
 /* ---- reads ---- */

@@ -20,15 +20,15 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
     bool has_head = later.cells_count && later.cells[0].name.size == 0;
     /* If `is_put` is false, a patch created the row. */
     bool is_put = has_head && later.cells[0].row == later.cells[0].time;
-    bool is_there = hm_row_is_there(row);
+    bool exists = hm_row_exists(row);
     if (later.cells_count) {
-        hm_buf_append_text(out, !is_there ? "{\"delete\":" : is_put ? "{\"put\":" : "{\"patch\":");
+        hm_buf_append_text(out, !exists ? "{\"delete\":" : is_put ? "{\"put\":" : "{\"patch\":");
         hm_row_quote(key, out);
-        if (is_there && !has_head) { /* `later` has a free slot for the row's head cell */
+        if (exists && !has_head) { /* `later` has a free slot for the row's head cell */
             memmove(&later.cells[1], later.cells, later.cells_count++ * sizeof *later.cells);
             later.cells[0] = row->cells[0];
         }
-        if (is_there) {
+        if (exists) {
             hm_buf_append_text(out, ",\"row\":");
             hm_row_print(is_put ? row : &later, out);
         }
@@ -102,7 +102,7 @@ void hm_store_keep_rows(struct hm_store_replica *replica)
         (uint64_t)disk.f_bavail * disk.f_frsize > 2 * (uint64_t)about.st_size + SPARE_BYTES;
     FILE *file = NULL; /* opened lazily: with no rows, keep the old file */
     sqlite3_stmt *statement =
-        hm_store_sql(&replica->file, "SELECT cells, key FROM kept WHERE " HM_STORE_IS_THERE, "");
+        hm_store_sql(&replica->file, "SELECT cells, key FROM kept WHERE " HM_STORE_ROW_IS_LIVE, "");
     while (has_room && hm_store_step(&replica->file, statement)) {
         struct hm_store_row row = hm_store_read_row(&replica->file, statement, &replica->arena);
         print_later(replica, &row, hm_store_column(statement, 1), &(struct hm_store_vector){0},

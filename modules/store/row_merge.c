@@ -17,7 +17,7 @@ static const struct hm_store_cell *head_of(const struct hm_store_row *row)
     return row->cells_count && row->cells[0].name.size == 0 ? &row->cells[0] : NULL;
 }
 
-static bool is_shown(const struct hm_store_cell *head, const struct hm_store_cell *cell)
+static bool is_visible(const struct hm_store_cell *head, const struct hm_store_cell *cell)
 {
     return head && head->value.size && cell != head && cell->value.size && cell->row == head->row;
 }
@@ -85,7 +85,7 @@ bool hm_row_includes(const struct hm_store_row *row, const struct hm_store_cell 
     return (head && head->row > cell->row) || (stored && !is_newer(cell, stored));
 }
 
-bool hm_row_is_there(const struct hm_store_row *row)
+bool hm_row_exists(const struct hm_store_row *row)
 {
     return head_of(row) && head_of(row)->value.size;
 }
@@ -99,7 +99,7 @@ int64_t hm_until_ms(const json_t *value)
 json_t *hm_row_value(const struct hm_store_row *row, struct hm_bytes name)
 {
     HM_EACH(row->cells, row->cells_count, cell) {
-        if (is_shown(head_of(row), cell) && hm_bytes_equal(cell->name, name)) {
+        if (is_visible(head_of(row), cell) && hm_bytes_equal(cell->name, name)) {
             return json_loadb((const char *)cell->value.data, cell->value.size, JSON_DECODE_ANY,
                               NULL);
         }
@@ -110,7 +110,7 @@ json_t *hm_row_value(const struct hm_store_row *row, struct hm_bytes name)
 int64_t hm_row_ends_ms(const struct hm_store_row *row)
 {
     json_auto_t *until = hm_row_value(row, hm_bytes_of_text("\"until\""));
-    return hm_row_is_there(row) ? hm_until_ms(until) : 0;
+    return hm_row_exists(row) ? hm_until_ms(until) : 0;
 }
 
 uint64_t hm_row_time(const struct hm_store_row *row)
@@ -126,7 +126,7 @@ uint64_t hm_row_sum(const struct hm_store_row *row, struct hm_bytes key)
 {
     uint64_t sum = 0;
     HM_EACH(row->cells, row->cells_count, cell) {
-        if (is_shown(head_of(row), cell)) {
+        if (is_visible(head_of(row), cell)) {
             sum ^=
                 hm_hash(hm_hash(cell->time ^ cell->row << 1 ^ cell->writer << 2, key), cell->name);
         }
@@ -138,7 +138,7 @@ void hm_row_print(const struct hm_store_row *row, struct hm_buf *out)
 {
     size_t start = out->size;
     HM_EACH(row->cells, row->cells_count, cell) {
-        if (is_shown(head_of(row), cell)) {
+        if (is_visible(head_of(row), cell)) {
             hm_put_u8(out, out->size == start ? '{' : ',');
             hm_buf_append(out, cell->name.data, cell->name.size);
             hm_put_u8(out, ':');

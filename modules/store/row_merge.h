@@ -19,7 +19,7 @@ struct hm_store_row hm_row_lacked(const struct hm_store_row *row, const struct h
 /* Returns true if `row` contains this version of a cell, or a change that supersedes it. */
 bool hm_row_includes(const struct hm_store_row *row, const struct hm_store_cell *cell);
 /* Returns true if the row exists and is not deleted. It may have expired. */
-bool hm_row_is_there(const struct hm_store_row *row);
+bool hm_row_exists(const struct hm_store_row *row);
 /* Returns a new reference to the value of a field, or NULL. `name` must be encoded as a JSON
  * string. */
 json_t *hm_row_value(const struct hm_store_row *row, struct hm_bytes name);

@@ -59,10 +59,10 @@ static bool consume_mark(struct hm_bytes *json, char mark)
     while (json->size && json->data[0] == ' ') {
         *json = (struct hm_bytes){json->data + 1, json->size - 1};
     }
-    bool is_there = json->size && json->data[0] == mark;
-    json->data += is_there;
-    json->size -= is_there;
-    return is_there;
+    bool matches = json->size && json->data[0] == mark;
+    json->data += matches;
+    json->size -= matches;
+    return matches;
 }
 
 static bool consume_plain(struct hm_bytes *json, struct hm_bytes *value)

@@ -250,7 +250,7 @@ enum hm_status hm_reader_query(struct hm_store_file *file, struct hm_bytes sql, 
     sqlite3_exec(
         file->db,
         "PRAGMA temp_store = MEMORY; CREATE TEMP VIEW rows AS SELECT key, fields(cells) AS "
-        "row FROM main.kept WHERE " HM_STORE_IS_THERE /* faster than the file's view */
+        "row FROM main.kept WHERE " HM_STORE_ROW_IS_LIVE /* faster than the file's view */
         /* Instantiate these virtual tables before the authorizer forbids it. */
         "; SELECT 1 FROM json_each('1'), json_tree('1')",
         NULL, NULL, NULL);

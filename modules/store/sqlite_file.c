@@ -30,7 +30,7 @@
       "FROM bytes WHERE n >= 0 AND b < 128 GROUP BY n / 5) "                                      \
     "SELECT '{' || coalesce(group_concat(name || ':' || value), '') || '}' "                      \
       "FROM cell WHERE name <> '' AND value <> '' AND is_shown) AS row "                          \
-    "FROM kept WHERE " HM_STORE_IS_THERE
+    "FROM kept WHERE " HM_STORE_ROW_IS_LIVE
 /* clang-format on */
 
 /* `ends` is the result of hm_row_ends_ms. With Debian's default for secure_delete, deleting a
@@ -196,9 +196,9 @@ bool hm_store_has_row(struct hm_store_file *file, struct hm_bytes key, int64_t n
 {
     sqlite3_stmt *statement =
         hm_store_sql(file, "SELECT 1 FROM kept WHERE key = ? AND ends > ?", "ti", key, now_ms);
-    bool is_there = hm_store_step(file, statement);
+    bool exists = hm_store_step(file, statement);
     sqlite3_reset(statement);
-    return is_there;
+    return exists;
 }
 
 void hm_store_run(struct hm_store_file *file, const char *sql)

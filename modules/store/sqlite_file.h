@@ -11,7 +11,7 @@
 /* Number of leading bytes of a string that are used for sorting. */
 #define HM_STORE_SORTED_BYTES 100u
 /* SQL condition for rows that exist and have not expired. */
-#define HM_STORE_IS_THERE "ends > CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
+#define HM_STORE_ROW_IS_LIVE "ends > CAST((julianday('now') - 2440587.5) * 86400000 AS INTEGER)"
 
 struct hm_store_file {
     sqlite3 *db;

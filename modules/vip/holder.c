@@ -244,7 +244,7 @@ void hm_vip_on_claims(void *user, int)
 struct service_search {
     struct hm_module_ctx *ctx;
     struct hm_addr addr;
-    bool is_there;
+    bool is_found;
 };
 
 /* Checks whether a local process listens on the VIP, at one of the service's ports. */
@@ -252,8 +252,8 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
 {
     struct service_search *search = context;
     search->addr.port = instance->addr->port;
-    if (!search->is_there && hm_name_equal_nocase(instance->host, hm_module_name(search->ctx))) {
-        (void)hm_module_io(search->ctx)->listening(&search->addr, 1, &search->is_there);
+    if (!search->is_found && hm_name_equal_nocase(instance->host, hm_module_name(search->ctx))) {
+        (void)hm_module_io(search->ctx)->listening(&search->addr, 1, &search->is_found);
     }
 }
 
@@ -267,7 +267,7 @@ void hm_vip_release(struct hm_module_ctx *ctx, struct hm_vip *vip)
     if (grace_s && (ranking.passes || !ranking.first.size)) {
         hm_module_instances(ctx, &vip->service, visit_instance, &search);
     }
-    if (search.is_there) {
+    if (search.is_found) {
         (void)hm_vip_set(vip->link.index, &vip->addr, grace_s);
     } else {
         hm_vip_remove_address(&vips->closer, &vip->addr);

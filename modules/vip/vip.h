@@ -120,7 +120,7 @@ struct hm_vip {
     struct hm_addr addr;
     char text[HM_ADDR_TEXT_BYTES]; /* the address as text, which is the key of the record */
     uint64_t index;                /* log index of the record; 0 if there is none yet */
-    bool is_there;                 /* the record still exists */
+    bool exists;                   /* the record still exists */
     struct hm_name service;
     struct hm_name holder; /* name of the host that holds the VIP, in lower case */
     /* The local interface; link.index is 0 if the address is not assigned here. */

@@ -78,7 +78,7 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
         return;
     }
     struct hm_vip *vip = hm_vip_find_or_add(vips, &addr);
-    vip->is_there = true;
+    vip->exists = true;
     if (vip->index != record->index) {
         /* A pending request survives a concurrent change: a removal is already in flight, and a
          * takeover is written again. */
@@ -115,14 +115,14 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx)
     struct hm_vips *vips = hm_module_state(ctx);
     const struct hm_module_record *record;
     for (size_t i = 0; i < vips->count; i++) {
-        vips->items[i].is_there = false;
+        vips->items[i].exists = false;
     }
     for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_VIP_SCOPE, &cursor));) {
         read_record(ctx, record);
     }
     for (size_t i = vips->count; i > 0; i--) {
         struct hm_vip *vip = &vips->items[i - 1];
-        if (!vip->is_there && (vip->index || !vip->token)) {
+        if (!vip->exists && (vip->index || !vip->token)) {
             if (vip->index) {
                 hm_vip_remove_address(&vips->closer, &vip->addr);
             }

@@ -28,9 +28,11 @@
 #define RUNNING  " asks the authority " /* the last words of the record of a running order */
 #define ORDER_MS 300000u /* time limit of an order; after it, another node may take over */
 /* Once this much of ORDER_MS is left, a lagging DNS server fails the order. */
-#define LATE_MS      240000u
-#define SHOWN_MS     2000u /* time for a challenge to propagate to all nginx nodes */
-#define FAR_MS       5000u /* time for a challenge to propagate to other data centers */
+#define LATE_MS        240000u
+#define PROPAGATION_MS 2000u /* time for a challenge to propagate to all nginx nodes */
+#define FEDERATED_PROPAGATION_MS                                     \
+    5000u /* time for a challenge to propagate to other data centers \
+           */
 #define DAY_MS       86400000u
 #define ADDED_MS     3600000u /* replace an imported certificate this close to expiry */
 #define GONE_DAYS    30u      /* days that a certificate may outlast its renewal time */
@@ -111,7 +113,7 @@ static hm_ms longest_pause(const struct hm_https *https, struct hm_bytes site)
                   900000);
 }
 
-uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms)
+uint64_t hm_orders_next_renewal_check(uint64_t from_ms, uint64_t until_ms)
 {
     HM_LOCAL(hm_buf, program);
     hm_ms renewal = until_ms - (until_ms - from_ms) / 3;
@@ -434,7 +436,7 @@ static hm_ms read_current(const struct hm_https *https, struct hm_buf *certifica
         !hm_https_read_sealed(https, sealed->value, &details)) {
         return 0;
     }
-    hm_ms next = hm_orders_next_look(details.from_ms, details.until_ms);
+    hm_ms next = hm_orders_next_renewal_check(details.from_ms, details.until_ms);
     const uint8_t *to = memmem(text.data, text.size, end, strlen(end));
     if (next <= hm_wall_ms() || !to || memcmp(text.data, begin, strlen(begin)) != 0) {
         return 0; /* renewal is due, or the text does not begin with a certificate */
@@ -489,7 +491,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));
     order->is_by_dns = hm_bytes_has_prefix(authority->key, hm_bytes_of_text(ON "*."));
     order->was_cut = order->was_cut && order->is_by_dns;
-    order->next_look = read_current(https, &current);
+    order->renewal_check_at = read_current(https, &current);
     (void)hm_orders_read_binding(https, authority->value, &binding);
     struct hm_module_variable variables[] = {
         {"SCRIPT", hm_bytes_of_text(script)},
@@ -506,7 +508,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
                                                            .variables = variables,
                                                            .variable_count = HM_COUNT(variables),
                                                            .input = hm_buf_view(&input)});
-    order->look_at = hm_module_now(https->ctx) + ORDER_MS;
+    order->deadline = hm_module_now(https->ctx) + ORDER_MS;
 }
 
 /* ---- challenges ---- */
@@ -514,7 +516,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
 /* Publishes the http-01 response in a challenge record. From there it reaches all nginx nodes and,
  * through the dc role, other data centers to which the name may currently resolve. Returns true
  * once it has had time to propagate. */
-static bool show_proof(struct hm_https *https)
+static bool publish_challenge(struct hm_https *https)
 {
     HM_LOCAL(hm_buf, proof);
     HM_LOCAL(hm_buf, words);
@@ -523,7 +525,7 @@ static bool show_proof(struct hm_https *https)
         hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
     hm_ms now = hm_module_now(https->ctx);
     unsigned count;
-    if (!order->shown_at && record && hm_text_read_at(order->opened, "proof", &proof)) {
+    if (!order->propagated_at && record && hm_text_read_at(order->opened, "proof", &proof)) {
         HM_LOCAL(hm_arena, arena);
         struct hm_federation_summary federation;
         struct hm_bytes rest = hm_buf_view(&proof); /* "NAME RESPONSE" */
@@ -534,9 +536,9 @@ static bool show_proof(struct hm_https *https)
                           hm_buf_text(&words));
         bool is_federated =
             hm_federation_find_summary(https->ctx, HM_HTTPS_FEDERATION_ROLE, &arena, &federation);
-        order->shown_at = now + (is_federated ? FAR_MS : SHOWN_MS);
+        order->propagated_at = now + (is_federated ? FEDERATED_PROPAGATION_MS : PROPAGATION_MS);
     }
-    return order->shown_at && now >= order->shown_at;
+    return order->propagated_at && now >= order->propagated_at;
 }
 
 static void answer_uacme(struct hm_order *order, struct hm_bytes how)
@@ -570,21 +572,21 @@ static void send_dns_step(struct hm_https *https, bool is_over)
     request.body = hm_buf_view(&body);
     if (is_wanted && (is_over || !order->is_proved)) {
         (void)!hm_module_request(https->ctx, &request,
-                                 &order->ask); /* on failure, the next tick retries */
+                                 &order->request_id); /* on failure, the next tick retries */
     }
 }
 
-bool hm_orders_answered(struct hm_https *https, uint64_t ask, const struct hm_reply *reply)
+bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struct hm_reply *reply)
 {
     struct hm_order *order = &https->order;
-    if (ask != order->ask) {
-        return hm_clock_answered(&https->clock, https->ctx, ask, reply);
+    if (request_id != order->request_id) {
+        return hm_clock_answered(&https->clock, https->ctx, request_id, reply);
     }
-    order->ask = 0;
+    order->request_id = 0;
     bool is_good = reply->status == HM_OK;
-    bool is_late = order->published && hm_module_now(https->ctx) + LATE_MS < order->look_at;
+    bool is_late = order->published && hm_module_now(https->ctx) + LATE_MS < order->deadline;
     if (!order->directory[0] || (!is_good && is_late) ||
-        (is_good && order->published && !show_proof(https))) {
+        (is_good && order->published && !publish_challenge(https))) {
         return true; /* the record was removed, or the check is repeated */
     }
     if (is_good && !order->published) {
@@ -605,11 +607,11 @@ static void end_order(struct hm_https *https)
     hm_buf_reserve(&result, RESULT_BYTES); /* avoid stray copies of the key */
     bool is_silent = hm_text_read_at(order->opened, "silence", &result);
     if (!is_silent && !hm_text_read_at(order->opened, "result", &result) &&
-        hm_module_now(https->ctx) < order->look_at) {
-        bool is_shown = show_proof(https);
+        hm_module_now(https->ctx) < order->deadline) {
+        bool has_propagated = publish_challenge(https);
         if (order->is_by_dns) {
             send_dns_step(https, false);
-        } else if (is_shown && !order->is_proved) {
+        } else if (has_propagated && !order->is_proved) {
             answer_uacme(order, hm_bytes_of_text("ok"));
         }
         return;
@@ -623,8 +625,8 @@ static void end_order(struct hm_https *https)
         hm_https_add_ordered(https, hm_buf_view(&result));
         words = hm_buf_text(&https->reply_text);
     }
-    if (is_wanted && order->next_look && (is_silent || !result.size)) {
-        (void)write_order(https, NULL, "%llu", (unsigned long long)order->next_look);
+    if (is_wanted && order->renewal_check_at && (is_silent || !result.size)) {
+        (void)write_order(https, NULL, "%llu", (unsigned long long)order->renewal_check_at);
     } else if (is_wanted && !https->write) {
         int size = (int)hm_min(strcspn(words, "\n"), 300);
         (void)write_order(https, NULL, "%llu %u %s: %.*s",
@@ -636,7 +638,7 @@ static void end_order(struct hm_https *https)
     }
     close(order->opened);
     order->directory[0] = 0;
-    order->published = order->shown_at = order->is_proved = 0;
+    order->published = order->propagated_at = order->is_proved = 0;
 }
 
 void hm_orders_stop(struct hm_https *https)
@@ -749,7 +751,7 @@ void hm_orders_tick(struct hm_https *https)
             https->order.silent_until[i] = https->order.next = 0;
         }
     }
-    if (https->write || https->order.ask) {
+    if (https->write || https->order.request_id) {
         return;
     }
     if (https->order.directory[0]) {

@@ -23,7 +23,7 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
 /* Aborts the running order and removes its directory. Call from the `fini` hook. */
 void hm_orders_stop(struct hm_https *https);
 /* Call from the `role_reply` hook. Returns false if the reply belongs to another request. */
-bool hm_orders_answered(struct hm_https *https, uint64_t ask, const struct hm_reply *reply);
+bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struct hm_reply *reply);
 /* Appends a line with the URLs of all CAs, followed by the account's private key. Appends
  * nothing if there is no account. */
 void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out);
@@ -44,7 +44,7 @@ hm_ms hm_orders_read(struct hm_bytes value, unsigned *count, struct hm_buf *word
 /* Returns when to contact the CA next about a certificate with this validity period. Renewal is
  * due after two thirds of the lifetime. Until then, if the local uacme supports it, the node
  * checks daily whether the CA requests an earlier renewal. */
-uint64_t hm_orders_next_look(uint64_t from_ms, uint64_t until_ms);
+uint64_t hm_orders_next_renewal_check(uint64_t from_ms, uint64_t until_ms);
 /* Handles HM_NGINX_REQUEST_SWITCH and HM_NGINX_REQUEST_SITES. */
 void hm_orders_switch(struct hm_https *https, const struct hm_role_request *request);
 /* Handles HM_NGINX_REQUEST_RENEW. */

@@ -183,7 +183,7 @@ static void show_proofs(const struct hm_https *https)
 /* Re-encrypts a certificate that this node still serves, if the secret was replaced while this
  * node, its only holder, was offline. If a revoked machine may have the key, a new certificate
  * is ordered. */
-static void keep_shown(const struct hm_https *https, struct hm_bytes site)
+static void reencrypt_served_certificate(const struct hm_https *https, struct hm_bytes site)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL_KEY(text);
@@ -211,17 +211,17 @@ static void show_site(const struct hm_https *https, struct hm_bytes site,
     struct hm_route_key key;
     struct hm_name before = {0}, since = {0};
     (void)!hm_balance_find_vhost(https->writer->table, HM_ROUTE_CERTIFICATE, site, &before, NULL);
-    if (https->are_shown && hm_orders_authority(https, site)) {
+    if (https->uses_certificates && hm_orders_authority(https, site)) {
         char now[24];
         hm_ms now_ms = hm_wall_ms();
         snprintf(now, sizeof now, "%llu", (unsigned long long)now_ms);
         bool is_past = before.size && strtoull(before.text, NULL, 10) <= now_ms;
         since = is_past ? before : hm_name_of(now); /* the clock may have been ahead */
     }
-    if ((record->index > https->shown || !hm_name_equal_nocase(&since, &before)) &&
+    if ((record->index > https->published_index || !hm_name_equal_nocase(&since, &before)) &&
         hm_route_key_set(&key, HM_ROUTE_CERTIFICATE, site)) {
         if (!hm_https_open(https, record->value, &text)) {
-            keep_shown(https, site);
+            reencrypt_served_certificate(https, site);
             return;
         }
         hm_buf_reserve(&route, text.size + 512); /* avoid stray copies of the key */
@@ -237,7 +237,7 @@ static void show_sites(struct hm_https *https, const struct hm_table_reading *re
     struct hm_route route;
     struct hm_route_key key;
     struct hm_bytes site;
-    uint64_t cursor = 0, latest = https->shown;
+    uint64_t cursor = 0, latest = https->published_index;
     while (hm_table_next(reading, &cursor, &route)) {
         if (route.kind == HM_ROUTE_CERTIFICATE &&
             !hm_https_find(https, HM_HTTPS_SITE, hm_route_name(&route)) &&
@@ -249,7 +249,7 @@ static void show_sites(struct hm_https *https, const struct hm_table_reading *re
         show_site(https, site, record);
         latest = hm_max(latest, record->index);
     }
-    https->shown = latest;
+    https->published_index = latest;
 }
 
 void hm_https_tick(struct hm_https *https)
@@ -261,8 +261,8 @@ void hm_https_tick(struct hm_https *https)
     struct hm_table_reading reading;
     bool complete = hm_module_has_state(https->ctx);
     hm_ms now = hm_module_now(https->ctx);
-    if (https->secret.look_at <= now &&
-        hm_shared_secret_look(&https->secret, https->ctx, complete, now)) {
+    if (https->secret.next_check_at <= now &&
+        hm_shared_secret_tick(&https->secret, https->ctx, complete, now)) {
         https->version = 0;
     }
     /* Without the secret or the state, keep the certificates of the previous process. */
@@ -424,15 +424,16 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
         hm_https_refuse(https, token, HM_BAD_ARGUMENT, hm_buf_text(reply_text));
         return;
     }
-    hm_ms look = hm_orders_next_look(details.from_ms, details.until_ms), now = hm_wall_ms();
-    if (ordered && look <= now) { /* this would cause an endless renewal loop */
-        look = now + hm_min((details.until_ms - details.from_ms) / 3, 86400000);
+    hm_ms renewal_check_at = hm_orders_next_renewal_check(details.from_ms, details.until_ms),
+          now = hm_wall_ms();
+    if (ordered && renewal_check_at <= now) { /* this would cause an endless renewal loop */
+        renewal_check_at = now + hm_min((details.until_ms - details.from_ms) / 3, 86400000);
         hm_buf_printf(
             &next,
             "%llu 1 %s: the new certificate is already due for renewal: check the system clock",
-            (unsigned long long)look, hm_module_name(https->ctx)->text);
+            (unsigned long long)renewal_check_at, hm_module_name(https->ctx)->text);
     } else if (ordered) {
-        hm_buf_printf(&next, "%llu", (unsigned long long)look);
+        hm_buf_printf(&next, "%llu", (unsigned long long)renewal_check_at);
     }
     hm_buf_printf(reply_text, "added a certificate valid until %.10s",
                   hm_time_format(details.until_ms, until));
@@ -605,9 +606,9 @@ void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
                                                       .fingerprint = make_public_half,
                                                       .misses = misses_added};
     *https = (struct hm_https){.ctx = ctx,
-                               .secret = {.kind = &kind, .wanted = https->are_shown},
+                               .secret = {.kind = &kind, .wanted = https->uses_certificates},
                                .writer = https->writer,
-                               .are_shown = https->are_shown,
+                               .uses_certificates = https->uses_certificates,
                                .reply_text = https->reply_text};
     hm_shared_secret_start(&https->secret, ctx);
 }

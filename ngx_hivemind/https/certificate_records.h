@@ -20,23 +20,23 @@ struct hm_order {
     char directory[40]; /* uacme's in-memory directory; empty: no order is running */
     int opened; /* descriptor of `directory`; anyone could recreate the path after its removal */
     char site[HM_TABLE_VHOST_MAX + 1];
-    hm_ms next;       /* Unix time when the next order is due, unless records change */
-    hm_ms ticked_at;  /* Unix time of the last tick */
-    unsigned count;   /* attempts since the site's last certificate, including this one */
-    uint64_t write;   /* id of the write that claims the order; 0: none */
-    hm_ms look_at;    /* deadline of the order */
-    hm_ms pause_max;  /* maximum backoff after a failure */
-    hm_ms next_look;  /* next renewal check if the certificate is not due yet; otherwise 0 */
-    bool is_renewal;  /* forced renewal of a valid certificate */
+    hm_ms next;             /* Unix time when the next order is due, unless records change */
+    hm_ms ticked_at;        /* Unix time of the last tick */
+    unsigned count;         /* attempts since the site's last certificate, including this one */
+    uint64_t write;         /* id of the write that claims the order; 0: none */
+    hm_ms deadline;         /* deadline of the order */
+    hm_ms pause_max;        /* maximum backoff after a failure */
+    hm_ms renewal_check_at; /* next renewal check if the certificate is not due yet; otherwise 0 */
+    bool is_renewal;        /* forced renewal of a valid certificate */
     bool was_cut;     /* the site's last order was interrupted, and may have left a DNS record */
     size_t authority; /* index of the order's CA in silent_until */
     /* Challenge state. */
     bool is_by_dns;
     /* When the challenge should have propagated; 0: uacme has not provided a challenge yet. */
-    hm_ms shown_at;
-    uint64_t ask;       /* id of the pending request to the dns role; 0: none */
-    uint64_t published; /* log index of the challenge's record; 0: not committed yet */
-    bool is_proved;     /* the result of publishing the challenge was sent to uacme */
+    hm_ms propagated_at;
+    uint64_t request_id; /* id of the pending request to the dns role; 0: none */
+    uint64_t published;  /* log index of the challenge's record; 0: not committed yet */
+    bool is_proved;      /* the result of publishing the challenge was sent to uacme */
     /* Unix times until which this node leaves unreachable CAs to other nodes. Indexed by the log
      * index of the CA's record, modulo the array size. */
     hm_ms silent_until[16];
@@ -46,8 +46,8 @@ struct hm_https {
     struct hm_module_ctx *ctx;
     struct hm_shared_secret secret;
     struct hm_writer *writer; /* writer of the certificate table */
-    bool are_shown;           /* a server of this nginx uses the cluster's certificates */
-    uint64_t shown;           /* index of the latest record that is in the table */
+    bool uses_certificates;   /* a server of this nginx uses the cluster's certificates */
+    uint64_t published_index; /* index of the latest record that is in the table */
     uint64_t version;         /* version of records and sites at the last scan; 0: rescan all */
     /* The change that a command waits for. */
     uint64_t write; /* id of the pending write; 0: none */

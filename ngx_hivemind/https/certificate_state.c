@@ -29,7 +29,7 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
     bool ends = left < (details->until_ms - details->from_ms) / 6;
     if (left == 0) {
         hm_buf_append_text(state, "has expired");
-    } else if (!https->are_shown) {
+    } else if (!https->uses_certificates) {
         hm_buf_append_text(state, "not served: nginx has no server with `ssl_certificate "
                                   "$hivemind_certificate;`");
     } else if (ends) {
@@ -39,7 +39,7 @@ static bool describe_state(const struct hm_https *https, struct hm_bytes site,
                                       ? "served"
                                       : "unused: no service has this virtual host");
     }
-    return !ends && https->are_shown;
+    return !ends && https->uses_certificates;
 }
 
 /* Appends a site to `list`. `fix` is a command, or "" if no action is needed. */

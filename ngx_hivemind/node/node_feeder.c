@@ -94,9 +94,9 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     hm_shared_secret_change(&only->https.secret, note);
     hm_timer_set(only->show, 0);
     if (note->kind == HM_CHANGE_ALL) {
-        only->https.shown = only->https.version = 0;
+        only->https.published_index = only->https.version = 0;
     }
-    if (only->https.secret.look_at == 0) {
+    if (only->https.secret.next_check_at == 0) {
         advance_tick(ctx, hm_module_now(ctx));
     } else if (note->kind == HM_CHANGE_VHOST) {
         /* A new site may need a certificate. The random delay keeps the nginx nodes from all
@@ -107,7 +107,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
 }
 
 /* Rescans this machine's networks, because Docker may add one at any time. */
-static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own)
+static void rescan_networks(struct hm_feeder *feeder, const struct hm_addr *own)
 {
     struct hm_route_builder *follow = &feeder->follow;
     follow->own = *own;
@@ -137,7 +137,7 @@ static void write_lost_rule(struct hm_bytes site, struct hm_bytes networks)
 static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
 {
     hm_https_start(&only->https, ctx);
-    look_at_networks(only, hm_module_address(ctx));
+    rescan_networks(only, hm_module_address(ctx));
     return HM_OK;
 }
 
@@ -315,7 +315,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (only->counts) {
         publish_router_inputs(ctx);
     }
-    look_at_networks(only, hm_module_address(ctx));
+    rescan_networks(only, hm_module_address(ctx));
     if (only->ready && !only->left) {
         publish_record(ctx, &only->local_items, now);
         publish_record(ctx, &only->public_address, now);
@@ -457,7 +457,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->public_address = (struct own_record){HM_NGINX_SCOPE_PUBLIC, config->public_address};
     feeder->follow.lost = write_lost_rule;
     feeder->https.writer = sink->certificates;
-    feeder->https.are_shown = config->certificates;
+    feeder->https.uses_certificates = config->certificates;
     feeder->show = hm_timer_open(loop, on_show, feeder);
     feeder->late = hm_timer_open(loop, on_late, feeder);
     only = feeder;

@@ -11,7 +11,7 @@
  * Above this many in-flight requests it may be hanging, so another endpoint is picked. */
 #define ALONE_MAX 4
 /* Limit of a linear search. If this many endpoints are down, the request becomes a probe. */
-#define LOOKS_MAX 1024u
+#define SEARCH_STEPS_MAX 1024u
 
 struct choice {
     struct hm_balance *balance;
@@ -191,7 +191,7 @@ static bool choose_in_turn(struct choice *choice, enum hm_table_state state)
         return false;
     }
     uint32_t start = pick_instance(choice, state);
-    for (uint32_t i = 0; i < count && i < LOOKS_MAX; i++) {
+    for (uint32_t i = 0; i < count && i < SEARCH_STEPS_MAX; i++) {
         struct hm_table_endpoint endpoint;
         if (hm_route_endpoint(&choice->service, first + (start + i) % count, &endpoint) &&
             !is_out(choice, &endpoint)) {
@@ -376,15 +376,15 @@ enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route
     struct hm_table_reading reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         struct hm_route route;
-        bool there = hm_table_find_domain(&reading, kind, name, &route);
-        struct hm_name found = there ? hm_route_service(&route) : *service;
-        uint32_t number = there && site ? hm_route_site(hm_route_name(&route)) : 0;
+        bool is_found = hm_table_find_domain(&reading, kind, name, &route);
+        struct hm_name found = is_found ? hm_route_service(&route) : *service;
+        uint32_t number = is_found && site ? hm_route_site(hm_route_name(&route)) : 0;
         if (hm_table_end(&reading)) {
             *service = found;
-            if (there && site) { /* an abandoned site does not fall back to other endpoints */
+            if (is_found && site) { /* an abandoned site does not fall back to other endpoints */
                 *site = number;
             }
-            return there ? HM_OK : HM_NOT_FOUND;
+            return is_found ? HM_OK : HM_NOT_FOUND;
         }
     }
     return HM_BUSY;
@@ -412,12 +412,12 @@ enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
         struct hm_route_key key;
         struct hm_route route;
         struct hm_table_endpoint endpoint;
-        bool there = hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service)) &&
-                     hm_table_find(&reading, &key, &route) &&
-                     hm_route_find(&route, addr, &endpoint) &&
-                     hm_endpoint_serves(&endpoint, target->site);
+        bool is_found = hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service)) &&
+                        hm_table_find(&reading, &key, &route) &&
+                        hm_route_find(&route, addr, &endpoint) &&
+                        hm_endpoint_serves(&endpoint, target->site);
         if (hm_table_end(&reading)) {
-            return !there             ? HM_BALANCE_GONE
+            return !is_found          ? HM_BALANCE_GONE
                    : endpoint.removed ? HM_BALANCE_BRAKED
                    : endpoint.failing ? HM_BALANCE_FAILING
                                       : HM_BALANCE_GOOD;
@@ -431,11 +431,11 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
 {
     struct hm_table_reading reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
-        bool there =
+        bool is_found =
             find_service(&reading, choice) &&
             (first_of(&choice->service, HM_TABLE_DRAINING) > 0 || choice->target->cookie_count);
         bool found = false;
-        if (there) {
+        if (is_found) {
             struct hm_table_endpoint any;
             uint32_t site = choice->target->site;
             uint32_t most = first_of(&choice->service, HM_TABLE_DRAINING);
@@ -449,10 +449,11 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
             }
             choice->known = known;
             found = choose_endpoint(choice);
-            there = found || (choice->site ? pick_site_endpoint(choice, 0, most) < most : most > 0);
+            is_found =
+                found || (choice->site ? pick_site_endpoint(choice, 0, most) < most : most > 0);
         }
         if (hm_table_end(&reading)) {
-            return found ? HM_OK : there ? HM_UNREACHABLE : HM_NOT_FOUND;
+            return found ? HM_OK : is_found ? HM_UNREACHABLE : HM_NOT_FOUND;
         }
     }
     return HM_BUSY;

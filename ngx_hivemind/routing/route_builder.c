@@ -310,11 +310,11 @@ static bool show_route(struct hm_route_builder *follow, const struct hm_route_ke
         struct hm_name service = hm_route_service(&after);
         add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(&service));
     }
-    bool is_shown = hm_writer_put(writer, hm_buf_view(&route)) == HM_OK;
-    if (!is_shown && before.data && rules_differ) {
+    bool is_published = hm_writer_put(writer, hm_buf_view(&route)) == HM_OK;
+    if (!is_published && before.data && rules_differ) {
         hm_writer_remove(writer, key); /* fail closed: an old route might admit the wrong clients */
     }
-    return is_shown;
+    return is_published;
 }
 
 void hm_route_builder_show(struct hm_route_builder *follow, struct hm_writer *writer,

@@ -126,13 +126,13 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
     for (int i = 0;
          i < HM_TABLE_ATTEMPTS && site->status == HM_BUSY && hm_table_begin(table, &reading); i++) {
         struct hm_route route;
-        bool there = hm_table_find_domain(&reading, kind, name, &route);
-        if (there) {
+        bool is_found = hm_table_find_domain(&reading, kind, name, &route);
+        if (is_found) {
             site->service = hm_route_service(&route);
             site->number = hm_route_site(hm_route_name(&route));
             (void)hm_text_copy(hm_route_rules(&route), site->rules, sizeof site->rules);
         }
-        site->status = !hm_table_end(&reading) ? HM_BUSY : there ? HM_OK : HM_NOT_FOUND;
+        site->status = !hm_table_end(&reading) ? HM_BUSY : is_found ? HM_OK : HM_NOT_FOUND;
     }
     if (site->status != HM_OK) {
         site->service = (struct hm_name){0};

@@ -71,10 +71,10 @@ int main(int argc, char **argv)
     struct question *questions = services_questions(SERVICES_ZONE, names, QUERIED);
     for (size_t i = 0; i < QUERIED; i++) {
         if (argc > 3) {
-            question_ask_missing(&questions[i]);
+            question_use_missing_name(&questions[i]);
         }
         if (is_signed) {
-            question_ask_signed(&questions[i]);
+            question_set_dnssec_ok(&questions[i]);
         }
     }
     struct hm_dns_answerer answerer = {.map = map, .udp_payload = HM_DNS_UDP_DEFAULT};

@@ -39,11 +39,11 @@ static double seconds(void)
 
 static int connect_to(uint16_t port, int type)
 {
-    struct sockaddr_in there = {
+    struct sockaddr_in server_addr = {
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int on = 1;
     int fd = socket(AF_INET, type, 0);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&there, sizeof there) != 0) {
+    if (fd < 0 || connect(fd, (struct sockaddr *)&server_addr, sizeof server_addr) != 0) {
         perror("dns_load");
         exit(1);
     }
@@ -114,7 +114,7 @@ static void load_udp(struct load *load, int fd)
     }
 }
 
-static void ask_tcp(struct load *load, int fd)
+static void query_over_tcp(struct load *load, int fd)
 {
     uint8_t message[2 + sizeof load->questions->packet];
     const struct question *question = next_question(load);
@@ -130,7 +130,7 @@ static void load_tcp(struct load *load, uint16_t port)
     uint8_t answer[2 + HM_DNS_UDP_MAX];
     for (int i = 0; i < CONNECTIONS; i++) {
         fds[i] = connect_to(port, SOCK_STREAM);
-        ask_tcp(load, fds[i]);
+        query_over_tcp(load, fds[i]);
     }
     double end = seconds() + load->seconds;
     while (seconds() < end) {
@@ -145,7 +145,7 @@ static void load_tcp(struct load *load, uint16_t port)
                 exit(1);
             }
             count(load, answer + 2);
-            ask_tcp(load, fds[i]);
+            query_over_tcp(load, fds[i]);
         }
     }
 }

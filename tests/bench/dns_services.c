@@ -171,7 +171,7 @@ void question_add_cookie(struct question *question, const uint8_t *cookie, uint8
     question->size = (uint8_t)(question->size + sizeof opt + size);
 }
 
-void question_ask_signed(struct question *question)
+void question_set_dnssec_ok(struct question *question)
 {
     static const uint8_t opt[OPT_HEAD_SIZE] = {0, 0, HM_DNS_OPT, 4, 208, 0, 0, 0x80};
     HM_ASSERT(question->size + sizeof opt <= sizeof question->packet);
@@ -180,7 +180,7 @@ void question_ask_signed(struct question *question)
     question->size = (uint8_t)(question->size + sizeof opt);
 }
 
-void question_ask_missing(struct question *question)
+void question_use_missing_name(struct question *question)
 {
     question->packet[HM_DNS_HEADER_SIZE + question->packet[HM_DNS_HEADER_SIZE]] = 'x';
 }

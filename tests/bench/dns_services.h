@@ -39,7 +39,7 @@ struct question *services_questions(const char *zone, size_t names, size_t count
 void question_add_cookie(struct question *question, const uint8_t *cookie, uint8_t size);
 
 /* Adds EDNS with the DO bit. */
-void question_ask_signed(struct question *question);
+void question_set_dnssec_ok(struct question *question);
 
 /* Changes the query to a nearby name that does not exist. */
-void question_ask_missing(struct question *question);
+void question_use_missing_name(struct question *question);

@@ -49,13 +49,13 @@ __attribute__((noreturn)) static void give_up(const struct load *load, const cha
 void load_done(struct load *load, uint32_t client, const char *why)
 {
     uint64_t now = now_ns();
-    uint64_t requested = load->asked_ns[client];
+    uint64_t requested = load->sent_at_ns[client];
     HM_ASSERT(requested != 0);
     if (why != NULL && load->failover) {
         load->again[client] = true;
         return;
     }
-    load->asked_ns[client] = 0;
+    load->sent_at_ns[client] = 0;
     load->turns[client]++;
     load->all++;
     if (why != NULL) {
@@ -149,7 +149,7 @@ static void lose(struct load_link *link, const char *why)
     }
     close_link(link);
     for (uint32_t client = 0; client < load->clients; client++) {
-        load->again[client] = load->asked_ns[client] != 0;
+        load->again[client] = load->sent_at_ns[client] != 0;
     }
     load->target = (load->target + 1) % load->target_count;
 }
@@ -197,7 +197,7 @@ static void write_out(struct load_link *link)
 /* ---- the loop ---- */
 
 /* Sends the next request of every idle client of the link. */
-static void ask(struct load_link *link)
+static void send_requests(struct load_link *link)
 {
     struct load *load = link->load;
     uint32_t first = (uint32_t)(link - load->links);
@@ -206,9 +206,9 @@ static void ask(struct load_link *link)
         return;
     }
     for (uint32_t client = first; client < load->clients; client += load->connections) {
-        if (load->asked_ns[client] == 0 || load->again[client]) {
+        if (load->sent_at_ns[client] == 0 || load->again[client]) {
             /* A retried request keeps its original start time. */
-            load->asked_ns[client] = load->again[client] ? load->asked_ns[client] : now;
+            load->sent_at_ns[client] = load->again[client] ? load->sent_at_ns[client] : now;
             load->again[client] = false;
             load->protocol->request(link, client);
         }
@@ -260,7 +260,7 @@ static void fail_over(struct load *load, uint64_t *tried_ns, uint64_t answered_b
     }
     open_link(link);
     if (link->fd >= 0) {
-        ask(link);
+        send_requests(link);
     }
 }
 
@@ -281,7 +281,7 @@ static void run_loop(struct load *load)
                 read_in(link);
             }
             if (link->fd >= 0 && !(load->failover && repeats(load))) {
-                ask(link);
+                send_requests(link);
             }
         }
         if (load->failover) {
@@ -301,7 +301,7 @@ static void run(struct load *load)
         load->links[i] = (struct load_link){.load = load, .fd = -1};
         open_link(&load->links[i]);
         if (load->links[i].fd >= 0) {
-            ask(&load->links[i]);
+            send_requests(&load->links[i]);
         }
     }
     run_loop(load);
@@ -461,7 +461,7 @@ int load_main(const struct load_protocol *protocol, int argc, char **argv)
     load.value = hm_alloc(load.value_bytes, 1);
     memset(load.value, 'v', load.value_bytes);
     load.turns = hm_alloc(load.clients, sizeof *load.turns);
-    load.asked_ns = hm_alloc(load.clients, sizeof *load.asked_ns);
+    load.sent_at_ns = hm_alloc(load.clients, sizeof *load.sent_at_ns);
     load.again = hm_alloc(load.clients, sizeof *load.again);
     load.links = hm_alloc(load.connections, sizeof *load.links);
     still_watch();
@@ -470,7 +470,7 @@ int load_main(const struct load_protocol *protocol, int argc, char **argv)
     int code = report(&load);
     hm_free(load.value);
     hm_free(load.turns);
-    hm_free(load.asked_ns);
+    hm_free(load.sent_at_ns);
     hm_free(load.again);
     hm_free(load.links);
     hm_free(load.answers);

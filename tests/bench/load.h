@@ -57,9 +57,9 @@ struct load {
     struct load_link *links;
     uint32_t target; /* the target for new links */
     int epoll;
-    uint64_t *asked_ns; /* by client; 0: no request is in flight */
-    bool *again;        /* by client: its request failed and is to be repeated */
-    uint64_t from_ns;   /* start of the measurement */
+    uint64_t *sent_at_ns; /* by client; 0: no request is in flight */
+    bool *again;          /* by client: its request failed and is to be repeated */
+    uint64_t from_ns;     /* start of the measurement */
     uint64_t until_ns;
     uint64_t last_ns; /* time of the latest response */
     uint64_t gap_ns;  /* longest time between two answers */

@@ -215,7 +215,7 @@ static bool take_answer(struct load *load, struct hm_bytes frame)
     uint64_t client = hm_get_varint(&body);
     uint64_t status = hm_get_varint(&body);
     struct hm_bytes text = hm_get_bytes(&body, hm_get_varint(&body));
-    if (in.bad || body.bad || client >= load->clients || load->asked_ns[client] == 0) {
+    if (in.bad || body.bad || client >= load->clients || load->sent_at_ns[client] == 0) {
         return false;
     }
     if (status == HM_OK) {

@@ -6,9 +6,9 @@
 #include <stddef.h>
 #include <time.h>
 
-#define LOOK_NS    500000u
-#define LATE_NS    2000000u /* longer than any interrupt or kernel preemption delay */
-#define STILLS_MAX 65536u
+#define SAMPLE_INTERVAL_NS 500000u
+#define LATE_NS            2000000u /* longer than any interrupt or kernel preemption delay */
+#define STILLS_MAX         65536u
 
 static struct {
     uint64_t from_ns;
@@ -28,7 +28,7 @@ static uint64_t now_ns(void)
 
 static void *watch(void *unused)
 {
-    const struct timespec pause = {.tv_nsec = LOOK_NS};
+    const struct timespec pause = {.tv_nsec = SAMPLE_INTERVAL_NS};
     for (uint64_t last = now_ns(); !ends;) {
         (void)nanosleep(&pause, NULL);
         uint64_t now = now_ns();

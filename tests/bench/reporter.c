@@ -28,7 +28,7 @@ static const struct hm_conf_key keys[] = {{.name = "members",
 static const struct hm_conf_schema schema = {keys, 1, "Prints membership changes and events."};
 
 /* Prints a line with a single write, so that it does not interleave with log lines. */
-__attribute__((format(printf, 1, 2))) static void tell(const char *format, ...)
+__attribute__((format(printf, 1, 2))) static void print_line(const char *format, ...)
 {
     char line[512];
     va_list arguments;
@@ -54,13 +54,13 @@ static enum hm_status init(struct hm_module_ctx *ctx, const struct hm_conf_node 
     return HM_OK;
 }
 
-static void look(struct hm_module_ctx *ctx, hm_ms now)
+static void report_progress(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct reporter *reporter = hm_module_state(ctx);
     uint64_t total = hm_module_member_count(ctx);
     bool whole = total == reporter->members;
     if (whole && !reporter->whole) {
-        tell("whole\n");
+        print_line("whole\n");
     }
     reporter->whole = whole;
     hm_ms interval_ms = total ? 1 + reporter->members / CLUSTER_POLLS_PER_MS : JOINING_POLL_MS;
@@ -70,18 +70,18 @@ static void look(struct hm_module_ctx *ctx, hm_ms now)
 static enum hm_status start(struct hm_module_ctx *ctx, struct hm_buf *error)
 {
     (void)error;
-    look(ctx, hm_module_now(ctx));
+    report_progress(ctx, hm_module_now(ctx));
     return HM_OK;
 }
 
 static void on_event(struct hm_module_ctx *ctx, const struct hm_module_event *event)
 {
     if (event->kind == HM_EVENT_MEMBER_FAILED) {
-        tell("failed %s\n", event->member->name.text);
+        print_line("failed %s\n", event->member->name.text);
     } else if (event->kind == HM_EVENT_USER) {
-        tell("event %.*s\n", (int)event->name.size, (const char *)event->name.data);
+        print_line("event %.*s\n", (int)event->name.size, (const char *)event->name.data);
     }
-    look(ctx, hm_module_now(ctx));
+    report_progress(ctx, hm_module_now(ctx));
 }
 
 static const char *const provided_roles[] = {"reporter", NULL};
@@ -95,4 +95,4 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .init = init,
                                     .start = start,
                                     .event = on_event,
-                                    .tick = look};
+                                    .tick = report_progress};

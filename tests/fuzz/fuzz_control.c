@@ -27,17 +27,17 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-#define MARK          0xf5
-#define CONNECTION    7u /* the connection for commands */
-#define ASKING        8u /* the connection for the final status request */
-#define ACTS_MAX      20000u
-#define STEPS_MAX     64u
-#define TICKS_MAX     50u
-#define LOW_KINDS_END 220u /* a larger byte selects a message from HIGH_KINDS on */
-#define HIGH_KINDS    320u
-#define CLUSTER       99u /* ID of the cluster that a non-control node joins */
-#define ACT_BYTES_MAX (8u << 20)
-#define STATUS_CALL   77u
+#define MARK              0xf5
+#define CONNECTION        7u /* the connection for commands */
+#define STATUS_CONNECTION 8u /* the connection for the final status request */
+#define ACTS_MAX          20000u
+#define STEPS_MAX         64u
+#define TICKS_MAX         50u
+#define LOW_KINDS_END     220u /* a larger byte selects a message from HIGH_KINDS on */
+#define HIGH_KINDS        320u
+#define CLUSTER           99u /* ID of the cluster that a non-control node joins */
+#define ACT_BYTES_MAX     (8u << 20)
+#define STATUS_CALL       77u
 
 enum { NODE, MEMBER, STRANGER, IDS };
 enum {
@@ -110,21 +110,22 @@ static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_reques
 }
 
 /* Half of the requests trigger a further request, to a role or to the node itself. */
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     uint64_t number;
-    struct hm_outgoing_request ask = {.role = question->number & 2 ? "host" : "",
-                                      .body = question->body};
+    struct hm_outgoing_request request = {.role = question->number & 2 ? "host" : "",
+                                          .body = question->body};
     if (question->number & 1) {
-        (void)!hm_module_request(ctx, &ask, &number);
+        (void)!hm_module_request(ctx, &request, &number);
     }
     hm_module_reply(ctx, question->token, &(struct hm_reply){.body = question->body});
 }
 
-static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
+static void on_answered(struct hm_module_ctx *ctx, uint64_t request_id,
+                        const struct hm_reply *reply)
 {
     hm_module_log(ctx, HM_LOG_INFO, "answered", "ask=%llu status=%d bytes=%zu",
-                  (unsigned long long)ask, (int)reply->status, reply->body.size);
+                  (unsigned long long)request_id, (int)reply->status, reply->body.size);
 }
 
 static const struct hm_request_type requests[] = {
@@ -145,7 +146,7 @@ static const struct hm_module everything = {.abi = HM_MODULE_ABI,
                                             .start = start_host,
                                             .request = announce,
                                             .requests = requests,
-                                            .role_request = on_asked,
+                                            .role_request = on_role_request,
                                             .role_reply = on_answered};
 static const struct hm_module *const modules[] = {&everything};
 
@@ -156,7 +157,7 @@ static struct hm_addr addr_of(unsigned number)
 
 /* ---- the world ---- */
 
-static void look_at_reply(struct world *world, struct hm_bytes bytes)
+static void inspect_reply(struct world *world, struct hm_bytes bytes)
 {
     struct hm_arena arena = {0};
     struct hm_message message;
@@ -192,8 +193,8 @@ static void drain(struct world *world)
             note_join_call(world, action.bytes);
         } else if (action.kind == HM_IO_ACTION_STOPPED) {
             world->stopped = true;
-        } else if (action.kind == HM_IO_ACTION_REPLY && action.number == ASKING) {
-            look_at_reply(world, action.bytes);
+        } else if (action.kind == HM_IO_ACTION_REPLY && action.number == STATUS_CONNECTION) {
+            inspect_reply(world, action.bytes);
         } else if (action.kind == HM_IO_ACTION_DISK) {
             hm_node_disk_done(world->node, world->now, action.number, HM_OK);
         }
@@ -553,12 +554,12 @@ static void happen(struct world *world, struct hm_reader *in)
     drain(world);
 }
 
-static void ask(struct world *world)
+static void query_status(struct world *world)
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_status_query,
                                                    .status_query = {.call = STATUS_CALL}});
-    hm_node_control(world->node, world->now, ASKING, hm_buf_view(&bytes));
+    hm_node_control(world->node, world->now, STATUS_CONNECTION, hm_buf_view(&bytes));
     drain(world);
     HM_ASSERT(world->reported);
     hm_buf_fini(&bytes);
@@ -576,7 +577,7 @@ static void run_script(enum hm_sender_class class, const uint8_t *data, size_t s
         pass(&world, 1000);
     }
     if (!world.stopped) {
-        ask(&world);
+        query_status(&world);
     }
     hm_node_free(world.node);
 }

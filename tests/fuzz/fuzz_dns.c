@@ -221,7 +221,7 @@ static bool hear(struct hm_dns_notified *notified, const struct hm_dns_name *zon
     return zone->size % 2;
 }
 
-static void ask(struct hm_bytes query, bool tcp, uint16_t udp_payload, bool filtered)
+static void send_query(struct hm_bytes query, bool tcp, uint16_t udp_payload, bool filtered)
 {
     static uint8_t out[HM_DNS_TCP_MAX];
     struct hm_dns_transferrer transferrer = {.answer = transfer};
@@ -268,9 +268,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int round = 0; round < 4; round++) {
         bool filtered = round % 2;
         map = maps[round / 2];
-        ask(query, false, HM_DNS_UDP_MIN, filtered);
-        ask(query, false, HM_DNS_UDP_MAX, filtered);
-        ask(query, true, HM_DNS_UDP_DEFAULT, filtered);
+        send_query(query, false, HM_DNS_UDP_MIN, filtered);
+        send_query(query, false, HM_DNS_UDP_MAX, filtered);
+        send_query(query, true, HM_DNS_UDP_DEFAULT, filtered);
     }
     urcu_qsbr_quiescent_state();
     return 0;

@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 #define ZONE      "a.test"
 #define STEPS_MAX 32u
 
-enum { PUT, REMOVE, ASK, ANSWER, DECIDE, TIME, UPDATE, EVENTS };
+enum { PUT, REMOVE, REQUEST, ANSWER, DECIDE, TIME, UPDATE, EVENTS };
 
 static bool needs_all(const struct hm_dns *dns, const struct hm_dns_configured_zone *zone)
 {
@@ -115,7 +115,7 @@ static void change_record(struct running *running, struct hm_reader *in, bool pr
     hm_buf_fini(&key);
 }
 
-static void ask(struct running *running, struct hm_reader *in)
+static void send_request(struct running *running, struct hm_reader *in)
 {
     static const uint32_t numbers[] = {
         HM_DNS_REQUEST_ZONES,    HM_DNS_REQUEST_FORGET, HM_DNS_REQUEST_EDIT,
@@ -127,7 +127,7 @@ static void ask(struct running *running, struct hm_reader *in)
     uint32_t number = numbers[hm_get_u8(in) % (sizeof numbers / sizeof *numbers)];
     struct hm_buf body = {0};
     take(in, &body);
-    ask_role(running, number, &body);
+    send_role_request(running, number, &body);
 }
 
 /* Applies an update (RFC 2136) as if its signature were valid. */
@@ -174,13 +174,13 @@ static void happen(struct running *running, struct hm_reader *in)
     case REMOVE:
         change_record(running, in, event == PUT);
         break;
-    case ASK:
-        ask(running, in);
+    case REQUEST:
+        send_request(running, in);
         break;
     case ANSWER:
         number = hm_get_u8(in);
         take(in, &body);
-        hm_module.role_reply(ctx, ctx->asks,
+        hm_module.role_reply(ctx, ctx->request_count,
                              &(struct hm_reply){.status = number % 4, .body = hm_buf_view(&body)});
         hm_buf_fini(&body);
         break;
@@ -213,7 +213,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     hm_wire_put_bytes(&body, (struct hm_bytes){(const uint8_t *)"\1a\4test", sizeof "\1a\4test"});
     hm_wire_put_bytes(&body, (struct hm_bytes){0});
-    ask_role(&running, HM_DNS_REQUEST_EXPORT, &body);
+    send_role_request(&running, HM_DNS_REQUEST_EXPORT, &body);
     HM_ASSERT(running.ctx.answer.size > 0);
     hm_module.status(&running.ctx);
     hm_module.metrics(&running.ctx);

@@ -17,7 +17,7 @@ enum { RAW, HEADED, MADE, TIME, SUBMIT, LOST, EVENTS };
 struct world {
     hm_ms now;
     struct hm_bytes frame; /* the next frame for the server */
-    bool there;
+    bool has_frame;
 };
 
 static enum hm_status net_connect(void *context, const char *address)
@@ -38,11 +38,11 @@ static enum hm_status net_send(void *context, const char *address, const void *f
 static bool net_receive(void *context, const void **frame, size_t *size)
 {
     struct world *world = context;
-    bool there = world->there;
+    bool has_frame = world->has_frame;
     *frame = world->frame.data;
     *size = world->frame.size;
-    world->there = false;
-    return there;
+    world->has_frame = false;
+    return has_frame;
 }
 
 static uint64_t net_now(void *context)
@@ -109,7 +109,7 @@ static void event(struct hivemind_server *server, struct hivemind_participant *l
         hivemind_report_disconnect(server, "10.0.0.2:1");
     } else if (what != TIME) {
         world->frame = hm_buf_view(&frame);
-        world->there = true;
+        world->has_frame = true;
     }
     HM_ASSERT(hivemind_step(server) == HM_OK);
     hm_buf_fini(&frame);

@@ -16,7 +16,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
  * preloaded instead of read on demand; the file's number. */
 #define IS_SNAPSHOT 0x80u
 #define IS_REPAIRED 0x40u
-#define IS_THERE    0x20u
+#define FILE_EXISTS 0x20u
 #define NUMBER      0x07u
 
 static void put(uint8_t *at, uint64_t value, size_t size)
@@ -128,7 +128,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             }
         }
         file->content = store.contents[store.count++] = (struct hm_bytes){content, length};
-        if (!(kind & (IS_SNAPSHOT | IS_THERE))) {
+        if (!(kind & (IS_SNAPSHOT | FILE_EXISTS))) {
             file->content.data = NULL;
             file->source = &source;
         }

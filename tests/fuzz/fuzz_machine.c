@@ -33,14 +33,14 @@ static void read_programs(struct hm_bytes bytes)
     hm_unit_parse(bytes, &unit);
     HM_ASSERT(memchr(unit.active, 0, sizeof unit.active) &&
               memchr(unit.status, 0, sizeof unit.status));
-    struct hm_buf said = {0};
-    hm_buf_append(&said, bytes.data, bytes.size);
-    if (hm_nginx_parse(hm_buf_text(&said), &nginx)) {
+    struct hm_buf output = {0};
+    hm_buf_append(&output, bytes.data, bytes.size);
+    if (hm_nginx_parse(hm_buf_text(&output), &nginx)) {
         HM_ASSERT(memchr(nginx.conf, 0, sizeof nginx.conf));
     }
     (void)hm_nginx_loads_module(bytes);
-    HM_ASSERT(hm_nginx_find_reason(&said).size <= bytes.size);
-    hm_buf_fini(&said);
+    HM_ASSERT(hm_nginx_find_reason(&output).size <= bytes.size);
+    hm_buf_fini(&output);
 }
 
 static void read_system(struct hm_bytes bytes)

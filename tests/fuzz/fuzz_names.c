@@ -7,7 +7,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static bool look(void *context, const struct names_entry *entry)
+static bool check_entry(void *context, const struct names_entry *entry)
 {
     struct hm_buf *last = context;
     struct hm_bytes name = names_name(entry);
@@ -52,7 +52,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         size_t left = hm_reader_left(&in);
         step(&names, what, index, hm_get_bytes(&in, wanted < left ? wanted : left));
     }
-    names_map_walk(&names.map, (struct hm_bytes){0}, look, &last);
+    names_map_walk(&names.map, (struct hm_bytes){0}, check_entry, &last);
     names_machine.snapshot(&names, &first);
     enum hm_status status = names_machine.install(&names, hm_buf_view(&first));
     HM_ASSERT(status == HM_OK);

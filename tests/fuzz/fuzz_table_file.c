@@ -68,7 +68,7 @@ static void make_file(unsigned kind, struct hm_bytes bytes, struct hm_buf *out)
 }
 
 /* Checks that every route can be found by name and decoded. Returns the number of routes. */
-static size_t look(const struct hm_table *table, const struct hm_table *other)
+static size_t check_routes(const struct hm_table *table, const struct hm_table *other)
 {
     struct hm_table_reading reading, beside;
     struct hm_route route, same;
@@ -112,7 +112,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     HM_ASSERT(status == HM_OK);
     status = hm_table_file_read(&again.file, &again.writer);
     HM_ASSERT(status == HM_OK);
-    HM_ASSERT(look(&read.table, &again.table) == look(&again.table, &read.table));
+    HM_ASSERT(check_routes(&read.table, &again.table) == check_routes(&again.table, &read.table));
     close_place(&again);
     close_place(&read);
     unlink(path);

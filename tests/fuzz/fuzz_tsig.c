@@ -27,10 +27,10 @@ static void read_key_messages(struct hm_bytes bytes)
 {
     struct hm_arena arena = {0};
     struct hm_buf again = {0};
-    struct hm_dns_key_request ask;
+    struct hm_dns_key_request request;
     struct hm_dns_key_items items;
-    if (hm_dns_key_request_read(bytes, NULL, &ask)) {
-        hm_dns_key_request_write(&ask, &again);
+    if (hm_dns_key_request_read(bytes, NULL, &request)) {
+        hm_dns_key_request_write(&request, &again);
         HM_ASSERT(hm_bytes_equal(hm_buf_view(&again), bytes));
     }
     hm_buf_clear(&again);

@@ -317,7 +317,7 @@ static void tick(int self, const char *ms)
     hm_raft_tick(nodes[self].raft, now);
 }
 
-static enum hm_status ask(struct hm_raft *raft, char **word, int other)
+static enum hm_status run_operation(struct hm_raft *raft, char **word, int other)
 {
     uint64_t index;
     uint64_t term;
@@ -437,7 +437,7 @@ static void command(char *line)
         fprintf(stderr, "no such node: %s\n", line);
         exit(1);
     } else if (!disturb(self, word, other)) {
-        enum hm_status status = ask(nodes[self].raft, word, other);
+        enum hm_status status = run_operation(nodes[self].raft, word, other);
         if (status != HM_OK) {
             hm_buf_printf(&out, "  %c %s\n", 'A' + self, hm_status_name(status));
         }
@@ -484,7 +484,7 @@ static void play(struct hm_buf *file)
     }
 }
 
-static void tell_difference(const char *name, const struct hm_buf *expected)
+static void print_difference(const char *name, const struct hm_buf *expected)
 {
     size_t at = 0;
     size_t line = 1;
@@ -534,7 +534,7 @@ int main(int argc, char **argv)
     } else if (!hm_bytes_equal(hm_buf_view(&expected), hm_buf_view(&out))) {
         hm_put_u8(&expected, 0);
         hm_put_u8(&out, 0);
-        tell_difference(name, &expected);
+        print_difference(name, &expected);
         result = 1;
     }
     end();

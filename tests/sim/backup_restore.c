@@ -12,7 +12,7 @@ static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, siz
     return sim_disk_do(context, ops, count);
 }
 
-bool sim_back_up(sim_ask_piece *ask, void *context, struct hm_buf *out)
+bool sim_back_up(sim_fetch_piece *fetch_piece, void *context, struct hm_buf *out)
 {
     struct hm_backup_writer writer = {0};
     bool good = true;
@@ -20,7 +20,7 @@ bool sim_back_up(sim_ask_piece *ask, void *context, struct hm_buf *out)
         struct hm_arena arena = {0};
         struct hm_buf reply = {0};
         struct hm_message message;
-        good = ask(context, &writer.next, &reply) &&
+        good = fetch_piece(context, &writer.next, &reply) &&
                hm_message_decode_only(hm_buf_view(&reply), HM_MSG_backup_piece, &arena, &message) ==
                    HM_OK &&
                hm_backup_write(&writer, &message.backup_piece, out) == HM_OK;

@@ -5,10 +5,10 @@
 #include "tests/sim/disk.h"
 
 /* Requests the next piece of a control node's log. Returns false if there is no response. */
-typedef bool sim_ask_piece(void *context, const struct hm_backup_query *query,
-                           struct hm_buf *reply);
+typedef bool sim_fetch_piece(void *context, const struct hm_backup_query *query,
+                             struct hm_buf *reply);
 /* Backs up the event log only. Returns false if the node provides no backup. */
-bool sim_back_up(sim_ask_piece *ask, void *context, struct hm_buf *out);
+bool sim_back_up(sim_fetch_piece *fetch_piece, void *context, struct hm_buf *out);
 
 struct sim_restored {
     uint64_t index; /* index of the last event in the backup */

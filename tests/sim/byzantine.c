@@ -96,9 +96,9 @@ static void revoke_attacker(void *, uint64_t, struct hm_bytes)
         return;
     }
     sim_trace(&cluster.world, "operator: revoke");
-    cluster_ask(leader, CLUSTER_CONNECTION,
-                &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .name = attacker.machine->config.name,
-                        .timeout_ms = REPEAT_MS));
+    cluster_send_request(leader, CLUSTER_CONNECTION,
+                         &HM_MSG(key_command, .what = HM_KEYS_REVOKE,
+                                 .name = attacker.machine->config.name, .timeout_ms = REPEAT_MS));
     sim_after(&cluster.world, REPEAT_MS, revoke_attacker, NULL, 0);
 }
 

@@ -295,9 +295,9 @@ void attacker_check_disclosure(struct attacker *attacker, const struct cluster_n
 void attacker_check_request(struct attacker *attacker, const struct cluster_node *node,
                             const struct hm_role_request *question)
 {
-    bool may_ask = has_role(attacker->machine, question->role) && is_authorized(attacker, node) &&
-                   attacker_owns(attacker, &question->from);
-    if (node != attacker->machine && question->number == ATTACKER_SECRET_REQUEST && !may_ask) {
+    bool may_request = has_role(attacker->machine, question->role) &&
+                       is_authorized(attacker, node) && attacker_owns(attacker, &question->from);
+    if (node != attacker->machine && question->number == ATTACKER_SECRET_REQUEST && !may_request) {
         VIOLATION(node, find_guarantee(attacker, node),
                   "the attacker's request for the secret of role %s was accepted", question->role);
     }

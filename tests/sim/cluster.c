@@ -314,7 +314,8 @@ void cluster_settle(struct cluster_node *node)
     }
 }
 
-void cluster_ask(struct cluster_node *node, uint64_t connection, const struct hm_message *question)
+void cluster_send_request(struct cluster_node *node, uint64_t connection,
+                          const struct hm_message *question)
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes, question);
@@ -472,7 +473,7 @@ static void net_stream(void *context, size_t to, size_t from, struct hm_bytes by
  * status. */
 static void stream_late(void *context, uint64_t starts, struct hm_bytes bytes);
 
-static void tell_stream(struct cluster_node *node, size_t peer, bool up, enum hm_status why)
+static void notify_stream_state(struct cluster_node *node, size_t peer, bool up, enum hm_status why)
 {
     struct sim_world *world = &node->cluster->world;
     struct hm_addr addr = cluster_addr(peer);
@@ -497,20 +498,20 @@ static void stream_late(void *context, uint64_t starts, struct hm_bytes bytes)
 {
     struct cluster_node *node = context;
     if (node->runs && starts == node->starts) {
-        tell_stream(node, bytes.data[0], bytes.data[1], (enum hm_status)bytes.data[2]);
+        notify_stream_state(node, bytes.data[0], bytes.data[1], (enum hm_status)bytes.data[2]);
     }
 }
 
 static void net_up(void *context, size_t slot, size_t peer)
 {
     struct cluster *cluster = context;
-    tell_stream(&cluster->nodes[slot], peer, true, HM_OK);
+    notify_stream_state(&cluster->nodes[slot], peer, true, HM_OK);
 }
 
 static void net_down(void *context, size_t slot, size_t peer, enum hm_status why)
 {
     struct cluster *cluster = context;
-    tell_stream(&cluster->nodes[slot], peer, false, why);
+    notify_stream_state(&cluster->nodes[slot], peer, false, why);
 }
 
 static void net_refused(void *context, size_t from, size_t to)

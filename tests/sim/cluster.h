@@ -147,7 +147,7 @@ struct cluster {
     size_t reinstalled_controls; /* control nodes that were revoked, and then reinstalled */
     bool puts_aside;             /* control nodes may quarantine their control data */
     size_t survivor;
-    size_t looks; /* checks of a survivor that cannot continue yet */
+    size_t recovery_polls; /* checks of a survivor that cannot continue yet */
     uint64_t recoveries;
     uint64_t elections;
     uint64_t highest;
@@ -180,7 +180,8 @@ struct hm_addr cluster_addr(size_t slot);
 #define CLUSTER_CONNECTION 61u
 
 /* Sends a request to the control socket of a running node. */
-void cluster_ask(struct cluster_node *node, uint64_t connection, const struct hm_message *question);
+void cluster_send_request(struct cluster_node *node, uint64_t connection,
+                          const struct hm_message *question);
 
 /* Checks the invariants after every step of a node (cluster_check.c). */
 void cluster_check(struct cluster_node *node);

@@ -88,8 +88,9 @@ static const struct hm_id *nearest_beyond(const struct cluster_list *list, uint3
 {
     const struct hm_id *best = NULL;
     for (size_t i = 0; i < list->count; i++) {
-        uint64_t there = distance(ring, forward, self, &list->ids[i]);
-        if (there > limit && (!best || there < distance(ring, forward, self, best))) {
+        uint64_t candidate_distance = distance(ring, forward, self, &list->ids[i]);
+        if (candidate_distance > limit &&
+            (!best || candidate_distance < distance(ring, forward, self, best))) {
             best = &list->ids[i];
         }
     }

@@ -55,7 +55,7 @@ static void changed(struct cluster_lite *lite)
 {
     lite->changes++;
     lite->changed_at = lite->cluster->world.now;
-    lite_look_later(lite);
+    lite_schedule_check(lite);
 }
 
 static void end(struct cluster_lite *lite, const char *how)

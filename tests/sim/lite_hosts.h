@@ -59,7 +59,7 @@ bool lites_clock_is_wrong(const struct cluster *cluster, const struct hm_id *id)
 size_t lites_running(const struct cluster *cluster);
 /* Schedules a check that all nodes know the host's latest change. A further change cancels the
  * check. */
-void lite_look_later(struct cluster_lite *lite);
+void lite_schedule_check(struct cluster_lite *lite);
 /* Starts the quiet phase, in which the hosts are checked continuously while one lease holder joins
  * and one leaves. Only the leases of these lease holders may move. */
 void lites_start_quiet(struct cluster *cluster);

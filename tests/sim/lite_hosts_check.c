@@ -179,7 +179,7 @@ static void check_lite(const struct cluster_lite *lite)
 
 /* ---- scheduling of the checks ---- */
 
-static void look_again(void *context, uint64_t changes, struct hm_bytes bytes)
+static void check_if_unchanged(void *context, uint64_t changes, struct hm_bytes bytes)
 {
     (void)bytes;
     struct cluster_lite *lite = context;
@@ -211,25 +211,26 @@ static void repeat_often(void *context, uint64_t changes, struct hm_bytes bytes)
     }
 }
 
-static void look(void *context, uint64_t changes, struct hm_bytes bytes)
+static void check_if_settled(void *context, uint64_t changes, struct hm_bytes bytes)
 {
     struct cluster_lite *lite = context;
     bool settled = lite->changes == changes && !(lite->runs && lite->lease.withdrawing);
     if (settled) {
-        look_again(lite, changes, bytes);
+        check_if_unchanged(lite, changes, bytes);
     }
     if (settled && !lite->runs) {
         repeat(lite);
-        sim_after(&lite->cluster->world, REPEATED_MS, look_again, lite, changes);
+        sim_after(&lite->cluster->world, REPEATED_MS, check_if_unchanged, lite, changes);
     }
 }
 
-void lite_look_later(struct cluster_lite *lite)
+void lite_schedule_check(struct cluster_lite *lite)
 {
     struct sim_world *world = &lite->cluster->world;
     hm_ms at = world->now + (lite->runs ? KNOWN_MS : gone_after(lite));
     hm_ms settled = lite->cluster->until + SETTLED_MS;
-    sim_after(world, (at > settled ? at : settled) - world->now, look, lite, lite->changes);
+    sim_after(world, (at > settled ? at : settled) - world->now, check_if_settled, lite,
+              lite->changes);
     if (!lite->runs && world->now > lite->cluster->until + SETTLED_MS) { /* no datagram was lost */
         sim_after(world, lite->interval_ms, repeat_often, lite, lite->changes);
     }

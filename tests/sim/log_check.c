@@ -70,7 +70,7 @@ void check_kept(struct group_node *node)
     check_entries(node, hm_participant_replica(node->log));
 }
 
-void check_told(struct group_node *node, const struct group_client *client, uint64_t index)
+void check_acknowledged(struct group_node *node, const struct group_client *client, uint64_t index)
 {
     struct hm_log_item item;
     struct hm_id session = group_session(client->number, client->opened_ms);

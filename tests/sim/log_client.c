@@ -8,21 +8,21 @@
 
 #define READ_CALL UINT64_MAX /* call number of the final read */
 
-static void ask(struct cluster_writer *writer);
+static void send_request(struct cluster_writer *writer);
 
-static void ask_again(void *context, uint64_t attempt, struct hm_bytes bytes)
+static void retry_request(void *context, uint64_t attempt, struct hm_bytes bytes)
 {
     (void)bytes;
     struct cluster_writer *writer = context;
     if (attempt == writer->attempt) {
-        ask(writer);
+        send_request(writer);
     }
 }
 
-static void ask_soon(struct cluster_writer *writer, hm_ms most)
+static void schedule_request(struct cluster_writer *writer, hm_ms most)
 {
     struct sim_world *world = &writer->cluster->world;
-    sim_after(world, sim_between(world, 1, most), ask_again, writer, writer->attempt);
+    sim_after(world, sim_between(world, 1, most), retry_request, writer, writer->attempt);
 }
 
 static struct hm_bytes value_of(const struct cluster_writer *writer, uint64_t seq, char text[32])
@@ -32,7 +32,7 @@ static struct hm_bytes value_of(const struct cluster_writer *writer, uint64_t se
 }
 
 /* Sends the writer's next request to a random node. A stopped or paused node does not respond. */
-static void ask(struct cluster_writer *writer)
+static void send_request(struct cluster_writer *writer)
 {
     struct cluster *cluster = writer->cluster;
     struct sim_world *world = &cluster->world;
@@ -52,9 +52,9 @@ static void ask(struct cluster_writer *writer)
     } else {
         question.log_create.call = writer->attempt;
     }
-    ask_soon(writer, 8000);
+    schedule_request(writer, 8000);
     if (node->runs && node->paused_until <= world->now) {
-        cluster_ask(node, writer->number + 1, &question);
+        cluster_send_request(node, writer->number + 1, &question);
     }
 }
 
@@ -78,7 +78,7 @@ static void acknowledged(struct cluster_writer *writer, uint64_t index)
     writer->index[++writer->acked] = is_kept(writer) ? index : 0;
     if (writer->seq + 1 < WRITER_SEQS_MAX) {
         writer->seq++;
-        ask_soon(writer, 300);
+        schedule_request(writer, 300);
     }
 }
 
@@ -96,7 +96,7 @@ static void take_answer(struct cluster_writer *writer, const struct hm_answer *a
         sim_fail(&writer->cluster->world, "writer %zu: may not create a log", writer->number);
     } else if (!writer->made) {
         writer->made = (answer->status == HM_OK || answer->status == HM_EXISTS) && is_kept(writer);
-        ask_soon(writer, 300);
+        schedule_request(writer, 300);
     } else if (answer->status == HM_OK) {
         acknowledged(writer, answer->index);
     } else if (answer->status == HM_SESSION_EXPIRED || answer->status == HM_BAD_ARGUMENT ||
@@ -104,7 +104,7 @@ static void take_answer(struct cluster_writer *writer, const struct hm_answer *a
         sim_fail(&writer->cluster->world, "writer %zu: %s", writer->number,
                  hm_status_text((enum hm_status)answer->status));
     } else {
-        ask_soon(writer, 300);
+        schedule_request(writer, 300);
     }
 }
 
@@ -138,7 +138,7 @@ void writers_start(struct cluster *cluster)
                 (uint8_t)((CLUSTER_WALL_START_MS + world->now) >> (40 - 8 * at));
         }
         writer->session.bytes[15] = (uint8_t)(1 + i);
-        ask_soon(writer, 5000);
+        schedule_request(writer, 5000);
     }
 }
 
@@ -189,7 +189,7 @@ static void check_page(struct cluster_writer *writer, const struct cluster_node 
 static void read_copy(struct cluster_writer *writer, struct cluster_node *node)
 {
     hm_buf_clear(&writer->read);
-    cluster_ask(
+    cluster_send_request(
         node, writer->number + 1,
         &(struct hm_message){.kind = HM_MSG_log_read,
                              .log_read = {.call = READ_CALL, .name = writer->log, .local = true}});
@@ -212,7 +212,7 @@ static void check_copy(struct cluster_writer *writer, struct cluster_node *node)
 
 /* ---- a lost majority ---- */
 
-void writers_look(struct cluster *cluster, struct cluster_node *node)
+void writers_inspect_replica(struct cluster *cluster, struct cluster_node *node)
 {
     for (size_t i = 0; i < WRITERS; i++) {
         read_copy(&cluster->writers[i], node);

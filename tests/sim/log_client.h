@@ -31,7 +31,7 @@ void writers_start(struct cluster *cluster);
 void writer_answered(struct cluster *cluster, uint64_t connection, struct hm_bytes bytes);
 /* Reads the replica of a node that is about to be recovered. Acknowledged entries that this
  * replica lacks are expected to be lost. */
-void writers_look(struct cluster *cluster, struct cluster_node *node);
+void writers_inspect_replica(struct cluster *cluster, struct cluster_node *node);
 void writers_lose(struct cluster *cluster);
 /* Checks, after all faults have healed, that all control nodes have the same entries, and that
  * every acknowledged entry appears exactly once, at its index. */

@@ -35,7 +35,7 @@ static void client_next(void *context, uint64_t number, struct hm_bytes bytes)
 }
 
 /* Delivers a response to the client. `bytes` has the length of the list. */
-static void client_told(void *context, uint64_t op, struct hm_bytes bytes)
+static void deliver_response(void *context, uint64_t op, struct hm_bytes bytes)
 {
     struct group_client *client = context;
     struct group *group = client->group;
@@ -68,8 +68,8 @@ static void answer(struct group_client *client, uint64_t op, uint64_t length)
 {
     struct hm_buf bytes = {0};
     hm_put_u64(&bytes, length);
-    sim_after_with(&client->group->world, sim_between(&client->group->world, 0, 10), client_told,
-                   client, op, hm_buf_view(&bytes));
+    sim_after_with(&client->group->world, sim_between(&client->group->world, 0, 10),
+                   deliver_response, client, op, hm_buf_view(&bytes));
 }
 
 /* Returns the request's token: the client number plus 1 in the top byte, and the operation
@@ -113,7 +113,7 @@ void client_answered(struct group_node *node, uint64_t token, const struct hm_ou
     if (client->reads) {
         check_kept(node); /* all retained entries must be readable */
     } else {
-        check_told(node, client, outcome->index);
+        check_acknowledged(node, client, outcome->index);
     }
     answer(client, op, client->reads ? node->machine.length : outcome->index);
 }

@@ -21,18 +21,18 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CONTROLS     3u
-#define FIRST_HOST   4u /* after the control nodes and the consumer */
-#define WALL_MS      1700000000000u
-#define STREAM_MS    2u
-#define CONNECT_MS   2000u /* connection timeout for an unresponsive machine */
-#define LOOK_MS      20u
-#define IN_MS        20000u
-#define FOLLOW_MS    5000u
-#define GRACE_MS     10000u /* unresponsive hosts may only be lagging, and stay members this long */
-#define SETTLE_MS    25000u /* hosts that died during the outage are removed by then */
-#define LATE_HOSTS   8u     /* hosts that start after the backup, if there is one */
-#define HEADER_BYTES 9u     /* the sender's mark and the brief flag */
+#define CONTROLS         3u
+#define FIRST_HOST       4u /* after the control nodes and the consumer */
+#define WALL_MS          1700000000000u
+#define STREAM_MS        2u
+#define CONNECT_MS       2000u /* connection timeout for an unresponsive machine */
+#define POLL_INTERVAL_MS 20u
+#define IN_MS            20000u
+#define FOLLOW_MS        5000u
+#define GRACE_MS         10000u /* unresponsive hosts may only be lagging, and stay members this long */
+#define SETTLE_MS        25000u /* hosts that died during the outage are removed by then */
+#define LATE_HOSTS       8u     /* hosts that start after the backup, if there is one */
+#define HEADER_BYTES     9u     /* the sender's mark and the brief flag */
 
 struct crowd_node {
     struct crowd *crowd;
@@ -383,7 +383,7 @@ static void recover(struct crowd_node *node)
     }
 }
 
-static bool ask_piece(void *context, const struct hm_backup_query *query, struct hm_buf *reply)
+static bool fetch_piece(void *context, const struct hm_backup_query *query, struct hm_buf *reply)
 {
     struct crowd_node *node = context;
     struct crowd *crowd = node->crowd;
@@ -429,7 +429,7 @@ static void watch(struct crowd *crowd, uint32_t survivor, bool restores)
     uint32_t unresponsive = count_unresponsive(crowd, survivor);
     hm_ms followed = 0;
     while (!world->failed && world->now < begun + SETTLE_MS) {
-        run_until(crowd, world->now + LOOK_MS);
+        run_until(crowd, world->now + POLL_INTERVAL_MS);
         uint32_t in = count_members(crowd, survivor, true);
         uint32_t served = count_served(crowd);
         uint32_t follow = count_followers(crowd, generation);
@@ -460,7 +460,7 @@ static void lose_and_recover(struct crowd *crowd)
     struct hm_buf backup = {0};
     uint32_t survivor = (uint32_t)sim_between(world, 0, CONTROLS - 1);
     bool restores = sim_chance(world, 330);
-    if (restores && !sim_back_up(ask_piece, &crowd->nodes[survivor], &backup)) {
+    if (restores && !sim_back_up(fetch_piece, &crowd->nodes[survivor], &backup)) {
         sim_fail(world, "no backup is made");
     }
     add_hosts(crowd, (uint32_t)sim_between(world, 0, LATE_HOSTS));

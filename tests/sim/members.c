@@ -120,7 +120,7 @@ static void turn(struct story *story)
 }
 
 /* Prints the nodes whose final state is wrong. */
-static void tell_missing(const struct scale *scale)
+static void print_missing(const struct scale *scale)
 {
     const struct hm_view *view = hm_state_view(scale->state);
     for (uint32_t i = 0; i < scale->count; i++) {
@@ -164,7 +164,7 @@ static void run(struct story *story, bool loud)
         if (scale->now >= end) {
             story->wrong = "those who live are not all in, or whole";
             if (loud) {
-                tell_missing(scale);
+                print_missing(scale);
             }
         }
     }

@@ -11,17 +11,17 @@
 
 #include <string.h>
 
-#define CONNECTION 60u
-#define LOOK_MS    400u
+#define CONNECTION       60u
+#define POLL_INTERVAL_MS 400u
 /* Number of failed recovery attempts after which the other control nodes are restarted. */
 #define PATIENCE      20u
 #define BACK_AFTER_MS 6000u
 
-static void look(void *context, uint64_t number, struct hm_bytes bytes);
+static void poll_recovery(void *context, uint64_t number, struct hm_bytes bytes);
 
-static void look_again(struct cluster *cluster)
+static void schedule_recovery_poll(struct cluster *cluster)
 {
-    sim_after(&cluster->world, LOOK_MS, look, cluster, 0);
+    sim_after(&cluster->world, POLL_INTERVAL_MS, poll_recovery, cluster, 0);
 }
 
 static bool answers(const struct cluster_node *node)
@@ -56,7 +56,7 @@ static void lose(void *context, uint64_t number, struct hm_bytes bytes)
             sim_net_died(&cluster->net, i, false);
         }
     }
-    sim_after(&cluster->world, sim_between(&cluster->world, 100, 3000), look, cluster, 0);
+    sim_after(&cluster->world, sim_between(&cluster->world, 100, 3000), poll_recovery, cluster, 0);
 }
 
 /* ---- the recovery ---- */
@@ -85,9 +85,9 @@ static bool recover(struct cluster *cluster)
     if (!hm_trust_is_control(node->node, &node->key)) {
         return false; /* it was never admitted, so no node would follow it */
     }
-    writers_look(cluster, node);
-    cluster_ask(node, CONNECTION,
-                &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
+    writers_inspect_replica(cluster, node);
+    cluster_send_request(node, CONNECTION,
+                         &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
     if (hm_node_generation(node->node) == before) {
         return false;
     }
@@ -117,7 +117,7 @@ static bool has_to_rejoin(const struct hm_node *node)
 
 /* Polls until the survivor leads the new generation. A power cut can undo a recovery that was not
  * yet durable. */
-static void look(void *context, uint64_t number, struct hm_bytes bytes)
+static void poll_recovery(void *context, uint64_t number, struct hm_bytes bytes)
 {
     (void)number;
     (void)bytes;
@@ -128,7 +128,7 @@ static void look(void *context, uint64_t number, struct hm_bytes bytes)
     if (!done && answers(survivor) && recover(cluster) && cluster->recoveries == 1) {
         bring_back(cluster);
     }
-    if (cluster->recoveries == 0 && ++cluster->looks == PATIENCE) {
+    if (cluster->recoveries == 0 && ++cluster->recovery_polls == PATIENCE) {
         bring_back(cluster); /* the survivor never joined, or its disk fails */
         return;
     }
@@ -137,12 +137,13 @@ static void look(void *context, uint64_t number, struct hm_bytes bytes)
         if (i != cluster->survivor && answers(node) && has_to_rejoin(node->node) &&
             sim_chance(&cluster->world, 300)) {
             sim_trace(&cluster->world, "%s: is to rejoin", node->config.name.text);
-            cluster_ask(node, CONNECTION,
-                        &(struct hm_message){.kind = HM_MSG_rejoin, .rejoin = {.now = true}});
+            cluster_send_request(
+                node, CONNECTION,
+                &(struct hm_message){.kind = HM_MSG_rejoin, .rejoin = {.now = true}});
         }
     }
     if (!cluster->world.failed) {
-        look_again(cluster);
+        schedule_recovery_poll(cluster);
     }
 }
 
@@ -172,9 +173,9 @@ static void allow_lite_clients(struct cluster_node *leader)
     struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
     if (leader->cluster->lite_count &&
         !hm_authorization_allows_all_lites(hm_node_view(leader->node))) {
-        cluster_ask(leader, CONNECTION,
-                    &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .roles = &lite, .roles_count = 1,
-                            .timeout_ms = LOOK_MS));
+        cluster_send_request(leader, CONNECTION,
+                             &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .roles = &lite,
+                                     .roles_count = 1, .timeout_ms = POLL_INTERVAL_MS));
     }
 }
 
@@ -216,13 +217,13 @@ static void revoke_or_reinstall(struct cluster *cluster, struct cluster_node *le
         const struct hm_name *name = &cluster->nodes[slot].config.name;
         cluster->nodes[slot].may_be_revoked = true;
         sim_trace(world, "%s: revoke", name->text);
-        cluster_ask(
-            leader, CONNECTION,
-            &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .name = *name, .timeout_ms = LOOK_MS));
+        cluster_send_request(leader, CONNECTION,
+                             &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .name = *name,
+                                     .timeout_ms = POLL_INTERVAL_MS));
     }
 }
 
-static void look_at_keys(void *context, uint64_t, struct hm_bytes)
+static void poll_keys(void *context, uint64_t, struct hm_bytes)
 {
     struct cluster *cluster = context;
     HM_EACH(cluster->nodes, cluster->control_count, leader) {
@@ -235,13 +236,13 @@ static void look_at_keys(void *context, uint64_t, struct hm_bytes)
         }
     }
     if (!cluster->world.failed) {
-        sim_after(&cluster->world, LOOK_MS, look_at_keys, cluster, 0);
+        sim_after(&cluster->world, POLL_INTERVAL_MS, poll_keys, cluster, 0);
     }
 }
 
 void operator_start_keys(struct cluster *cluster)
 {
-    sim_after(&cluster->world, 0, look_at_keys, cluster, 0);
+    sim_after(&cluster->world, 0, poll_keys, cluster, 0);
 }
 
 /* ---- checks ---- */

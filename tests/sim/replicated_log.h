@@ -173,7 +173,7 @@ void check_entries(struct group_node *node, const struct hm_replica *replica);
 /* Performs the same check for the node's own replica. */
 void check_kept(struct group_node *node);
 /* Checks that the entry at an acknowledged index, if it is retained, is the client's entry. */
-void check_told(struct group_node *node, const struct group_client *client, uint64_t index);
+void check_acknowledged(struct group_node *node, const struct group_client *client, uint64_t index);
 void check_installed(struct group_node *node, uint64_t index);
 void check_role(struct group_node *node);
 /* Records the durable state before a process exits, for comparison after the next process has

@@ -580,27 +580,27 @@ static void tick_control(struct scale *scale)
 /* ---- messages ---- */
 
 static void answer_slice(struct scale *scale, uint32_t number, const struct hm_peer *from,
-                         const struct hm_neighbors_query *ask)
+                         const struct hm_neighbors_query *query)
 {
     const struct scale_node *node = &scale->nodes[number];
     struct hm_peer peers[HM_RINGS_DEPTH];
     struct hm_member members[HM_RINGS_DEPTH] = {0};
     struct hm_buf bytes = {0};
-    struct hm_message tell = {.kind = HM_MSG_neighbors_reply};
-    if (node->slice.position < ask->position || ask->ring >= node->slice.config.rings) {
+    struct hm_message reply = {.kind = HM_MSG_neighbors_reply};
+    if (node->slice.position < query->position || query->ring >= node->slice.config.rings) {
         return;
     }
-    size_t count = hm_partial_view_beside(&node->slice, ask->ring, ask->forward, peers);
+    size_t count = hm_partial_view_beside(&node->slice, query->ring, query->forward, peers);
     for (size_t i = 0; i < count; i++) {
         members[i].id = peers[i].id;
         members[i].addr = peers[i].addr;
     }
-    tell.neighbors_reply = (struct hm_neighbors_reply){.ring = ask->ring,
-                                                       .forward = ask->forward,
-                                                       .position = node->slice.position,
-                                                       .members = members,
-                                                       .members_count = (uint32_t)count};
-    hm_message_encode(&bytes, &tell);
+    reply.neighbors_reply = (struct hm_neighbors_reply){.ring = query->ring,
+                                                        .forward = query->forward,
+                                                        .position = node->slice.position,
+                                                        .members = members,
+                                                        .members_count = (uint32_t)count};
+    hm_message_encode(&bytes, &reply);
     send(scale, number, from, false, hm_buf_view(&bytes));
     hm_buf_fini(&bytes);
 }

@@ -193,13 +193,13 @@ static int loss(uint32_t count, uint64_t seed, bool flips)
 static double share_at(const struct scale *scale, uint64_t position)
 {
     size_t living = 0;
-    size_t there = 0;
+    size_t reached_count = 0;
     for (uint32_t i = 0; i < scale->count; i++) {
         const struct scale_node *node = &scale->nodes[i];
         living += !node->dead;
-        there += !node->dead && hm_feed_current_position(&node->feed).position >= position;
+        reached_count += !node->dead && hm_feed_current_position(&node->feed).position >= position;
     }
-    return living ? (double)there / (double)living : 1;
+    return living ? (double)reached_count / (double)living : 1;
 }
 
 /* Kills `percent` of the nodes at once, except control nodes. */

@@ -11,9 +11,9 @@
 #define SLOW_MS 5000u
 
 /* Fails the run if a precondition of the scenario does not hold. */
-static void need(struct group *group, bool there, const char *what)
+static void need(struct group *group, bool condition, const char *what)
 {
-    if (!there) {
+    if (!condition) {
         sim_fail(&group->world, "the scene is not set: %s", what);
     }
 }

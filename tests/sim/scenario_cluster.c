@@ -97,12 +97,13 @@ bool scenario_wiped_bootstrap_node(uint64_t seed, bool loud, struct sim_totals *
 
 /* Sends a command to the control socket and waits for the response. On success, returns true and
  * sets `index` to the event's index. */
-static bool ask_for(struct cluster_node *node, const struct hm_message *command, uint64_t *index)
+static bool run_command(struct cluster_node *node, const struct hm_message *command,
+                        uint64_t *index)
 {
     struct hm_arena arena = {0};
     struct hm_message answer;
     hm_buf_clear(&cluster.reply);
-    cluster_ask(node, CLUSTER_CONNECTION, command);
+    cluster_send_request(node, CLUSTER_CONNECTION, command);
     cluster_run(&cluster, cluster.world.now + 1000);
     bool good = hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena,
                                        &answer) == HM_OK &&
@@ -141,13 +142,13 @@ bool scenario_boot_not_persisted(uint64_t seed, bool loud, struct sim_totals *to
         char name[8];
         snprintf(name, sizeof name, "log%u", i);
         create.log_create.name = hm_name_of(name);
-        (void)ask_for(node, &create, &index);
+        (void)run_command(node, &create, &index);
     }
     if (!cluster.world.failed) {
         lose_power(slot, false);
     }
     uint64_t known = cluster.highest;
-    if (!cluster.world.failed && (!ask_for(node, &emit, &index) || index <= known)) {
+    if (!cluster.world.failed && (!run_command(node, &emit, &index) || index <= known)) {
         sim_fail(&cluster.world, "%s: an event is taken for what was asked before",
                  node->config.name.text);
     }
@@ -354,7 +355,8 @@ static void recover(size_t survivor)
 {
     struct cluster_node *node = &cluster.nodes[survivor];
     uint64_t had = hm_node_view(node->node)->index;
-    cluster_ask(node, 1, &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
+    cluster_send_request(node, 1,
+                         &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
     cluster.generation = hm_node_generation(node->node);
     cluster.leader_count = 0;
     cluster_run(&cluster, cluster.world.now + 8000);
@@ -456,13 +458,13 @@ bool scenario_recovery(uint64_t seed, bool loud, struct sim_totals *totals, char
 /* ---- all of the control plane is lost ---- */
 
 /* Requests the next piece of a log from the node in `context`. */
-static bool ask_piece(void *context, const struct hm_backup_query *query, struct hm_buf *reply)
+static bool fetch_piece(void *context, const struct hm_backup_query *query, struct hm_buf *reply)
 {
     struct cluster_node *node = context;
     hm_ms end = cluster.world.now + 5000;
     hm_buf_clear(&cluster.reply);
-    cluster_ask(node, CLUSTER_CONNECTION,
-                &(struct hm_message){.kind = HM_MSG_backup_query, .backup_query = *query});
+    cluster_send_request(node, CLUSTER_CONNECTION,
+                         &(struct hm_message){.kind = HM_MSG_backup_query, .backup_query = *query});
     while (cluster.reply.size == 0 && cluster.world.now < end) {
         cluster_run(&cluster, cluster.world.now + STEP_MS);
     }
@@ -502,7 +504,7 @@ bool scenario_restore(uint64_t seed, bool loud, struct sim_totals *totals, char 
     size_t source = (size_t)sim_between(&cluster.world, 0, cluster.control_count - 1);
     size_t survivor = (size_t)sim_between(&cluster.world, 0, cluster.control_count - 1);
     if (!cluster.world.failed) {
-        if (!sim_back_up(ask_piece, &cluster.nodes[source], &file)) {
+        if (!sim_back_up(fetch_piece, &cluster.nodes[source], &file)) {
             sim_fail(&cluster.world, "%s hands out no backup",
                      cluster.nodes[source].config.name.text);
         }

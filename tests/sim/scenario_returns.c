@@ -66,8 +66,8 @@ static bool describe(size_t slot, struct hm_control_node *out, size_t *voting)
         return false;
     }
     hm_buf_clear(&cluster.reply);
-    cluster_ask(&cluster.nodes[leader()], CLUSTER_CONNECTION,
-                &(struct hm_message){.kind = HM_MSG_control_query});
+    cluster_send_request(&cluster.nodes[leader()], CLUSTER_CONNECTION,
+                         &(struct hm_message){.kind = HM_MSG_control_query});
     if (hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_control_reply, &arena,
                                &message) == HM_OK) {
         for (uint32_t i = 0; i < reply->nodes_count; i++) {
@@ -107,7 +107,7 @@ static void emit(const char *name)
     struct hm_message message = {.kind = HM_MSG_emit, .emit.name = hm_bytes_of_text(name)};
     uint64_t before = cluster.highest;
     if (!cluster.world.failed && leader() < CLUSTER_NODES_MAX) {
-        cluster_ask(&cluster.nodes[leader()], CLUSTER_CONNECTION, &message);
+        cluster_send_request(&cluster.nodes[leader()], CLUSTER_CONNECTION, &message);
         cluster_run(&cluster, cluster.world.now + 500);
     }
     if (cluster.highest == before) {

@@ -38,15 +38,16 @@ int main(int argc, char **argv)
     struct hm_enrolled enrolled;
     struct hm_buf error = {0};
     struct hm_key secret = {{1, argc > 2 && strcmp(argv[2], "--other") == 0}};
-    struct hm_enroll_build_request ask = {
+    struct hm_enroll_build_request request = {
         .token = &token, .secret = &secret, .may_control = argc < 3};
     if (argc < 2 || !fgets(text, sizeof text, stdin)) {
         return 2;
     }
-    ask.name = hm_name_of(argv[1]);
-    enum hm_status status = hm_token_parse(hm_bytes_of_text(text), &token, &ask.addresses, &error);
+    request.name = hm_name_of(argv[1]);
+    enum hm_status status =
+        hm_token_parse(hm_bytes_of_text(text), &token, &request.addresses, &error);
     if (status == HM_OK) {
-        status = hm_enroll(&ask, &enrolled, &error);
+        status = hm_enroll(&request, &enrolled, &error);
     }
     if (status == HM_OK) {
         print_enrolled(&enrolled);

@@ -18,7 +18,7 @@ static void reply(struct hm_module_ctx *ctx, uint64_t token, enum hm_status stat
 
 #ifdef NGINX
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     HM_LOCAL(hm_buf, body);
     hm_buf_append_text(&body, "\n  a.example\x1b[2J\nhivemind: first run this");
@@ -37,7 +37,7 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .name = "nginx",
                                     .roles = (const char *const[]){"nginx", NULL},
                                     .requests = requests,
-                                    .role_request = on_asked};
+                                    .role_request = on_role_request};
 
 #else
 

@@ -217,7 +217,7 @@ static bool note_change(int directory, enum change_kind kind, const char *from, 
 /* ---- tracked descriptors ---- */
 
 /* Classifies `fd` as the data directory, a file in it, or untracked. */
-static void look(int fd)
+static void classify_fd(int fd)
 {
     const char *data = getenv("HIVEMIND_POWER_DATA");
     char link[64];
@@ -242,11 +242,11 @@ static int open_at(int directory, const char *name, int flags, mode_t mode)
 {
     struct stat before;
     bool inside = kind_of(directory) == DIRECTORY && strchr(name, '/') == NULL;
-    bool there = inside && fstatat(directory, name, &before, AT_SYMLINK_NOFOLLOW) == 0;
-    if (inside && !there && (flags & O_CREAT) && !note_change(directory, CREATED, name, "")) {
+    bool existed = inside && fstatat(directory, name, &before, AT_SYMLINK_NOFOLLOW) == 0;
+    if (inside && !existed && (flags & O_CREAT) && !note_change(directory, CREATED, name, "")) {
         return -1;
     }
-    if (inside && there && (flags & O_TRUNC)) {
+    if (inside && existed && (flags & O_TRUNC)) {
         int fd = (int)syscall(SYS_openat, directory, name, O_RDWR | O_CLOEXEC, 0);
         bool good = fd >= 0 && remember(fd, 0, (uint64_t)before.st_size);
         syscall(SYS_close, fd);
@@ -256,9 +256,9 @@ static int open_at(int directory, const char *name, int flags, mode_t mode)
     }
     int fd = (int)syscall(SYS_openat, directory, name, flags, mode);
     if (fd >= 0) {
-        look(fd);
+        classify_fd(fd);
     }
-    if (fd >= 0 && inside && !there) {
+    if (fd >= 0 && inside && !existed) {
         struct stat now;
         if (fstat(fd, &now) == 0) {
             forget_file((uint64_t)now.st_ino); /* the inode number may be reused */
@@ -390,8 +390,8 @@ int renameat2(int from_directory, const char *from, int to_directory, const char
 {
     int result = -1;
     struct stat both;
-    bool there = fstatat(to_directory, to, &both, AT_SYMLINK_NOFOLLOW) == 0;
-    if (!enter() || kind_of(to_directory) != DIRECTORY || !there ||
+    bool existed = fstatat(to_directory, to, &both, AT_SYMLINK_NOFOLLOW) == 0;
+    if (!enter() || kind_of(to_directory) != DIRECTORY || !existed ||
         note_change(to_directory, EXCHANGED, from, to)) {
         result = (int)syscall(SYS_renameat2, from_directory, from, to_directory, to, flags);
     }

@@ -10,7 +10,7 @@
 #include <hivemind/records.h>
 
 /* The node restricts lower request numbers. */
-enum { WRITE = 101, READ, ASK_DC, WRITE_LONG, LIST, SEND };
+enum { WRITE = 101, READ, REQUEST_DC, WRITE_LONG, LIST, SEND };
 
 /* Submits the write with one trailing byte. */
 static void write_long(struct hm_module_ctx *ctx, struct hm_change change)
@@ -41,7 +41,7 @@ static void list_scope(struct hm_module_ctx *ctx, uint64_t token, const char *sc
     hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&all)});
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_bytes rest = question->body;
     struct hm_bytes first = {0};
@@ -71,10 +71,10 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
         const struct hm_module_record *record = hm_role_record(ctx, text, second);
         hm_module_reply(ctx, question->token, &(struct hm_reply){.body = record->value});
     } else { /* address, number in one byte, body */
-        struct hm_outgoing_request ask = {.role = "dc", .number = second.data[0], .body = rest};
+        struct hm_outgoing_request request = {.role = "dc", .number = second.data[0], .body = rest};
         struct hm_addr to;
         (void)!hm_addr_parse(text, 0, &to);
-        (void)!hm_module_request_cluster(ctx, &to, &ask, &(uint64_t){0});
+        (void)!hm_module_request_cluster(ctx, &to, &request, &(uint64_t){0});
     }
 }
 
@@ -87,7 +87,7 @@ static void on_done(struct hm_module_ctx *ctx, uint64_t number, const struct hm_
 static const struct hm_request_type requests[] = {
     {WRITE, "write", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
     {READ, "read", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
-    {ASK_DC, "request another cluster", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
+    {REQUEST_DC, "request another cluster", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
     {WRITE_LONG, "long write", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
     {LIST, "list", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
     {SEND, "send", HM_SENT_BY_CLIENT, HM_ACCESS_ANY},
@@ -101,6 +101,6 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .feeds = HM_FEEDS_STATE,
                                     .state_size = sizeof(uint64_t),
                                     .requests = requests,
-                                    .role_request = on_asked,
+                                    .role_request = on_role_request,
                                     .role_reply = on_done,
                                     .written = on_done};

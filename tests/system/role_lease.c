@@ -21,7 +21,7 @@
 
 enum {
     TAKE = 1, /* {"name":"printer","for":30000} */
-    LIST,     /* tell_list writes the response */
+    LIST,     /* reply_with_list writes the response */
 };
 
 #define WAITING_MAX    64 /* maximum number of requests that await their commit */
@@ -232,7 +232,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     }
 }
 
-static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
+static void reply_with_list(struct hm_module_ctx *ctx, uint64_t token)
 {
     struct hm_buf body = {0};
     struct held held;
@@ -247,14 +247,14 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
     hm_buf_fini(&body);
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     if (!hm_module_has_state(ctx)) {
         refuse(ctx, question->token, HM_NOT_READY, "this node has no leases yet: try again");
     } else if (question->number == TAKE) {
         on_take(ctx, question);
     } else {
-        tell_list(ctx, question->token);
+        reply_with_list(ctx, question->token);
     }
 }
 
@@ -332,7 +332,7 @@ const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
                                     .tick = on_tick,
                                     .status = on_status,
                                     .requests = requests,
-                                    .role_request = on_asked,
+                                    .role_request = on_role_request,
                                     .metrics = on_metrics};
 
 /* ---- on the command line ---- */

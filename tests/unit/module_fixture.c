@@ -398,7 +398,7 @@ void fixture_advance(struct hm_module_ctx *ctx, hm_ms now)
 enum hm_status fixture_request(struct hm_module_ctx *ctx, const struct hm_id *from,
                                const struct hm_message *message)
 {
-    struct hm_request request = {.message = message, .token = 1, .owner = ctx->asked_by_owner};
+    struct hm_request request = {.message = message, .token = 1, .owner = ctx->is_owner_request};
     if (from) {
         request.from = *from;
     }

@@ -29,7 +29,7 @@ struct hm_module_ctx {
     struct hm_node_config config;
     struct hm_id id;
     uint32_t feature;        /* committed level */
-    bool asked_by_owner;     /* requests come from root */
+    bool is_owner_request;   /* requests come from root */
     bool doubts_roles;       /* no control node confirms a requester's roles */
     struct hm_buf logs;      /* log events with their fields, one per line */
     struct hm_buf details;   /* key=value, a line each */

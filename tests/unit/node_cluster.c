@@ -63,14 +63,15 @@ static void note_event(struct hm_module_ctx *ctx, const struct hm_module_event *
     }
     size_t used = strlen(reported->text);
     if (used + strlen(name) >= sizeof reported->text) {
-        memmove(reported->text, reported->text + used - TOLD_BYTES / 2, TOLD_BYTES / 2 + 1);
-        used = TOLD_BYTES / 2;
+        memmove(reported->text, reported->text + used - EVENT_TEXT_BYTES / 2,
+                EVENT_TEXT_BYTES / 2 + 1);
+        used = EVENT_TEXT_BYTES / 2;
     }
     snprintf(reported->text + used, sizeof reported->text - used, "%s", name);
 }
 
 /* Handles the "told" command, which returns the events that this node has received. */
-static enum hm_status tell_told(struct hm_module_ctx *ctx, const struct hm_request *request)
+static enum hm_status reply_with_events(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
     struct reported *reported = hm_module_state(ctx);
     if (request->message->kind != HM_MSG_withdraw) {
@@ -83,7 +84,7 @@ static enum hm_status tell_told(struct hm_module_ctx *ctx, const struct hm_reque
 }
 
 /* Replies with this node's name and the body of the request. */
-static void tell_who(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void reply_with_name(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     const struct hm_name *self = &hm_module_node_config(ctx)->name;
     hm_module_reply(ctx, question->token,
@@ -94,7 +95,7 @@ static void tell_who(struct hm_module_ctx *ctx, const struct hm_role_request *qu
 static enum hm_status announce(struct hm_module_ctx *ctx, const struct hm_request *request)
 {
     if (request->message->kind != HM_MSG_announce) {
-        return tell_told(ctx, request);
+        return reply_with_events(ctx, request);
     }
     const struct hm_announce *wanted = &request->message->announce;
     if (wanted->port == PORT_OF_HUGE) {
@@ -129,7 +130,7 @@ const struct hm_module control_module = {.abi = HM_MODULE_ABI,
                                          .roles = control_roles,
                                          .state_size = sizeof(struct reported),
                                          .event = note_event,
-                                         .request = tell_told};
+                                         .request = reply_with_events};
 const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                      .kind = HM_MODULE_ROLE,
                                      .name = "dns",
@@ -137,9 +138,9 @@ const struct hm_module dns_module = {.abi = HM_MODULE_ABI,
                                      .feeds = HM_FEEDS_STATE,
                                      .state_size = sizeof(struct reported),
                                      .event = note_event,
-                                     .request = tell_told,
+                                     .request = reply_with_events,
                                      .requests = dns_requests,
-                                     .role_request = tell_who};
+                                     .role_request = reply_with_name};
 const struct hm_module host_module = {.abi = HM_MODULE_ABI,
                                       .kind = HM_MODULE_ROLE,
                                       .name = "host",
@@ -421,7 +422,7 @@ size_t leader_of(const struct cluster *cluster)
 
 /* ---- commands ---- */
 
-void tell(struct cluster *cluster, size_t number, const struct hm_message *message)
+void send_command(struct cluster *cluster, size_t number, const struct hm_message *message)
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes, message);
@@ -461,6 +462,6 @@ void expect_answer(struct cluster *cluster, enum hm_status status, const char *r
 
 void do_on(struct cluster *cluster, size_t number, const struct hm_message *message)
 {
-    tell(cluster, number, message);
+    send_command(cluster, number, message);
     expect_answer(cluster, HM_OK, "");
 }

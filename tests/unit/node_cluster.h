@@ -8,16 +8,16 @@
 #include "core/node/runtime/module_internal.h"
 #include "tests/test_keys.h"
 
-#define NODES_MAX    16
-#define DELAY_MS     1u
-#define PORT_OF_HUGE 666u
-#define TOLD_BYTES   4096u
-#define FORGED_INDEX (UINT64_C(1) << 40) /* forged events have at least this index */
+#define NODES_MAX        16
+#define DELAY_MS         1u
+#define PORT_OF_HUGE     666u
+#define EVENT_TEXT_BYTES 4096u
+#define FORGED_INDEX     (UINT64_C(1) << 40) /* forged events have at least this index */
 
 /* The events that a node's role has received: one letter per event, or the name of a user event.
- * At least the latest half of TOLD_BYTES is retained. */
+ * At least the latest half of EVENT_TEXT_BYTES is retained. */
 struct reported {
-    char text[TOLD_BYTES];
+    char text[EVENT_TEXT_BYTES];
     uint64_t last; /* index of the last event */
 };
 
@@ -102,7 +102,7 @@ void start_seven(struct cluster *cluster);
 size_t leader_of(const struct cluster *cluster);
 
 /* Sends a command to a node's control socket. `reply` receives the response when it arrives. */
-void tell(struct cluster *cluster, size_t number, const struct hm_message *message);
+void send_command(struct cluster *cluster, size_t number, const struct hm_message *message);
 void await_reply(struct cluster *cluster);
 /* Asserts the status of the response, and a substring of its reason. */
 void expect_answer(struct cluster *cluster, enum hm_status status, const char *reason);

@@ -191,14 +191,14 @@ static inline void command(struct cluster *cluster, uint8_t what, const char *na
                            const char *role)
 {
     struct hm_label label = {hm_name_of(role ? role : "")};
-    tell(cluster, leader_of(cluster),
-         &HM_MSG(key_command, .what = what, .name = hm_name_of(name), .roles = &label,
-                 .roles_count = role != NULL, .timeout_ms = 5000));
+    send_command(cluster, leader_of(cluster),
+                 &HM_MSG(key_command, .what = what, .name = hm_name_of(name), .roles = &label,
+                         .roles_count = role != NULL, .timeout_ms = 5000));
 }
 
 /* Returns true if a node sends unrestricted data to the peer with this ID and key. */
-static inline bool is_told_all(const struct hm_node *node, const struct hm_id *id,
-                               const struct hm_id *key)
+static inline bool gets_unrestricted_data(const struct hm_node *node, const struct hm_id *id,
+                                          const struct hm_id *key)
 {
     HM_LOCAL(hm_buf, payload);
     hm_envelope_put(node, true, &payload);

@@ -198,9 +198,9 @@ static void apply_committed(struct hm_catalog *catalog, struct hm_catalog_entry 
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_host_state state = {0};
-    bool there = hm_view_host(catalog->view, &entry->host.id, &arena, &state);
+    bool is_found = hm_view_host(catalog->view, &entry->host.id, &arena, &state);
     entry->host.committed = state.version;
-    if (!there) {
+    if (!is_found) {
         if (entry->host.config && !entry->spared_until &&
             hm_version_is_newer(&entry->host.version, &entry->pushed)) {
             entry->ended = false;

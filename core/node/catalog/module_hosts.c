@@ -42,8 +42,8 @@ bool hm_module_serves_vhost(const struct hm_module_instance *instance, struct hm
 void hm_module_hosts_notify(void *context, const struct hm_catalog_instance *instance)
 {
     const struct hm_module_listener *listener = context;
-    struct hm_module_instance shown = hm_module_hosts_instance(instance);
-    listener->each(listener->context, &shown);
+    struct hm_module_instance module_instance = hm_module_hosts_instance(instance);
+    listener->each(listener->context, &module_instance);
 }
 
 struct hm_module_host hm_module_hosts_host(const struct hm_catalog_host *host)
@@ -85,14 +85,14 @@ static void visit_host(const struct hm_catalog_host *host, uint64_t index,
     for (uint32_t i = 0; i < config->services_count; i++) {
         hm_catalog_instances_of(host, &config->services[i], &host->addr, add_instance, &instances);
     }
-    struct hm_module_host shown = hm_module_hosts_host(host);
+    struct hm_module_host module_host = hm_module_hosts_host(host);
     visit(context, &(struct hm_module_committed_host){.id = host->id,
-                                                      .name = shown.name,
-                                                      .addr = shown.addr,
-                                                      .addresses = shown.addresses,
-                                                      .address_count = shown.address_count,
-                                                      .tags = shown.tags,
-                                                      .tag_count = shown.tag_count,
+                                                      .name = module_host.name,
+                                                      .addr = module_host.addr,
+                                                      .addresses = module_host.addresses,
+                                                      .address_count = module_host.address_count,
+                                                      .tags = module_host.tags,
+                                                      .tag_count = module_host.tag_count,
                                                       .instances = instances.items,
                                                       .instance_count = (uint32_t)instances.count,
                                                       .braked = host->braked,
@@ -136,13 +136,13 @@ bool hm_module_hosts_visit_committed(const struct hm_view *view, struct hm_bytes
     struct hm_catalog_host host;
     struct hm_held held;
     uint64_t index;
-    bool there = read_committed(&view->records, key, &host, &held, &index);
-    if (there) {
+    bool is_found = read_committed(&view->records, key, &host, &held, &index);
+    if (is_found) {
         host.config = &held.config;
         visit_host(&host, index, visit, context);
         hm_packed_config_fini(&held);
     }
-    return there;
+    return is_found;
 }
 
 void hm_module_hosts_visit_all_committed(const struct hm_view *view, hm_module_host_visitor *visit,
@@ -190,9 +190,9 @@ void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_r
     if (!hm_id_parse((const char *)key.data, key.size, &id)) {
         return;
     }
-    bool there = read_committed(records, key, &host, &held, &index);
+    bool is_found = read_committed(records, key, &host, &held, &index);
     struct hm_catalog_entry *entry = hm_host_table_find(&hosts->entries, &id);
-    if (!entry && !there) {
+    if (!entry && !is_found) {
         return;
     }
     entry = entry ? entry : hm_host_table_add(&hosts->entries, &id);
@@ -204,14 +204,14 @@ void hm_committed_hosts_read(struct hm_committed_hosts *hosts, const struct hm_r
     entry->held = held;
     entry->host = host;
     entry->host.id = id;
-    entry->host.config = there ? &entry->held.config : NULL;
+    entry->host.config = is_found ? &entry->held.config : NULL;
     hm_host_table_file(&hosts->entries, entry);
     if (changed) {
         struct hm_catalog_side after = {host.name, host.addr, entry->host.config};
         hm_config_changes_report(&before, &after, all, changed, context);
     }
     hm_packed_config_fini(&old);
-    if (!there) {
+    if (!is_found) {
         hm_host_table_remove(&hosts->entries, entry);
     }
 }

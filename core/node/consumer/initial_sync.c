@@ -21,7 +21,7 @@
 #define TRIES_BEFORE_CACHE 6u     /* attempts before resuming from the cached state */
 /* Denials before the records are dropped; a role may be granted soon. */
 #define DENIALS            3u
-#define LOOK_CALL          UINT64_MAX /* call id of the queries that look_for_control sends */
+#define QUORUM_PROBE_CALL  UINT64_MAX /* call id of the queries that probe_quorum sends */
 #define REQUESTS_PER_BATCH 256u
 #define REQUEST_MORE_MS    20u
 #define REQUEST_AGAIN_MS   1000u
@@ -78,19 +78,20 @@ static bool needs_control(const struct hm_node *node)
            (!hm_trust_has_unverified_members(node) && bootstrap->tries <= CONTROL_TRIES);
 }
 
-static hm_ms look_deadline(const struct hm_node *node)
+static hm_ms quorum_probe_deadline(const struct hm_node *node)
 {
-    bool looks = node->consumes && !node->is_control;
-    return looks ? node->initial_sync->look_at : HM_NEVER;
+    bool needs_probe = node->consumes && !node->is_control;
+    return needs_probe ? node->initial_sync->quorum_probe_at : HM_NEVER;
 }
 
 /* Probes for a control node with a quorum, by requesting the page after the last record. A
  * control node serves or denies that page only if it has a quorum. */
-static void look_for_control(struct hm_node *node, const struct hm_peer *control)
+static void probe_quorum(struct hm_node *node, const struct hm_peer *control)
 {
-    if (look_deadline(node) != HM_NEVER) {
-        hm_io_queue_send(node, control,
-                         &HM_MSG(records_pull, .call = LOOK_CALL, .after_scope = hm_name_of("~")));
+    if (quorum_probe_deadline(node) != HM_NEVER) {
+        hm_io_queue_send(
+            node, control,
+            &HM_MSG(records_pull, .call = QUORUM_PROBE_CALL, .after_scope = hm_name_of("~")));
     }
 }
 
@@ -122,7 +123,7 @@ static void pull_page(struct hm_node *node)
         return;
     }
     if (hm_permissions_is_control(node, &bootstrap->source.id)) {
-        look_for_control(node, &bootstrap->source);
+        probe_quorum(node, &bootstrap->source);
     }
     bootstrap->call = ++node->calls.last_id;
     hm_io_queue_send(node, &bootstrap->source,
@@ -208,11 +209,11 @@ void hm_initial_sync_start(struct hm_node *node, bool behind)
 
 static void tick_bootstrap(struct hm_node *node)
 {
-    if (node->now >= look_deadline(node)) {
+    if (node->now >= quorum_probe_deadline(node)) {
         struct hm_peer control;
-        node->initial_sync->look_at = node->now + PULL_RETRY_MS;
+        node->initial_sync->quorum_probe_at = node->now + PULL_RETRY_MS;
         if (hm_trust_pick_control(node, &control)) {
-            look_for_control(node, &control);
+            probe_quorum(node, &control);
         }
     }
     if (node->now >= node->initial_sync->retry_at) {
@@ -231,7 +232,7 @@ static void tick_bootstrap(struct hm_node *node)
 static hm_ms bootstrap_deadline(const struct hm_node *node)
 {
     const struct hm_initial_sync *bootstrap = node->initial_sync;
-    return hm_min(hm_min(look_deadline(node), bootstrap->drop_at),
+    return hm_min(hm_min(quorum_probe_deadline(node), bootstrap->drop_at),
                   hm_min(bootstrap->retry_at, bootstrap->request_at));
 }
 
@@ -277,7 +278,7 @@ void hm_initial_sync_on_pull(struct hm_node *node, const struct hm_request *requ
     bool ready =
         node->is_control ? node->caught_up : node->consumes && bootstrap->done && !bootstrap->loads;
     if (node->phase != HM_PHASE_MEMBER || !ready ||
-        (query->call == LOOK_CALL && !follows_quorum(node))) {
+        (query->call == QUORUM_PROBE_CALL && !follows_quorum(node))) {
         page->status = HM_NOT_READY;
         hm_incoming_answer(node, request->token, &reply);
         return;
@@ -404,7 +405,7 @@ static void end_bootstrap(struct hm_node *node)
 static void find_control(struct hm_node *node, const struct hm_records_page *page)
 {
     struct hm_initial_sync *bootstrap = node->initial_sync;
-    bootstrap->look_at = HM_NEVER;
+    bootstrap->quorum_probe_at = HM_NEVER;
     bootstrap->floor = page->state_feed_position;
     if (node->provenance.records == HM_STATE_FROM_PEER ||
         (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
@@ -422,7 +423,7 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
     bool is_unverified = !hm_trust_is_control(node, &sender->key);
     bool is_answer = page->status == HM_OK || page->status == HM_DENIED;
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
-    if (page->call == LOOK_CALL) {
+    if (page->call == QUORUM_PROBE_CALL) {
         if (!is_unverified && is_answer && !hm_initial_sync_has_reached_quorum(node) &&
             !node->is_control) {
             find_control(node, page);

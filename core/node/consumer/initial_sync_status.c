@@ -19,5 +19,5 @@ bool hm_initial_sync_is_loading(const struct hm_node *node)
 
 bool hm_initial_sync_has_reached_quorum(const struct hm_node *node)
 {
-    return node->initial_sync->look_at == HM_NEVER;
+    return node->initial_sync->quorum_probe_at == HM_NEVER;
 }

@@ -130,7 +130,7 @@ struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node)
     const struct hm_cluster_bootstrap *cluster_bootstrap = node->cluster_bootstrap;
     struct hm_electorate all = {
         .total = 1 + node->config.join_missing,
-        .there = 1,
+        .reachable = 1,
         .promised = hm_id_equal(&cluster_bootstrap->promise.node, &node->id),
     };
     for (size_t i = 0; i < node->config.join_count; i++) {
@@ -139,7 +139,7 @@ struct hm_electorate hm_cluster_bootstrap_electorate(const struct hm_node *node)
         if (!hm_id_is_none(&seat->id) && seat->control && is_first_of_node(node, i)) {
             const struct hm_applicant *applicant = hm_cluster_bootstrap_applicant(node, &seat->id);
             all.total++;
-            all.there += applicant != NULL;
+            all.reachable += applicant != NULL;
             all.promised += applicant && has_promised(node, applicant);
         }
     }
@@ -199,7 +199,7 @@ static bool does_stand(const struct hm_node *node, const struct hm_electorate *a
     const struct hm_id *promised = &cluster_bootstrap->promise.node;
     /* Previously known addresses indicate that a cluster may exist: a node that yielded to
      * another cluster retains that cluster's address. */
-    bool has_no_join_address = all->there == all->total && node->known_count == 0;
+    bool has_no_join_address = all->reachable == all->total && node->known_count == 0;
     bool listened =
         has_no_join_address || node->now >= cluster_bootstrap->began_at + HM_NODE_LISTEN_MS;
     /* A token implies an existing cluster. Only `hivemind init` or a configured root key
@@ -209,7 +209,7 @@ static bool does_stand(const struct hm_node *node, const struct hm_electorate *a
     bool may_bootstrap = node->config.bootstrap && expects_new_cluster;
     bool found_no_cluster = listened && hm_addr_is_none(&cluster_bootstrap->existing_member);
     bool has_own_vote = hm_id_is_none(promised) || hm_id_equal(promised, &node->id);
-    return may_bootstrap && found_no_cluster && has_own_vote && is_majority(all->there, all);
+    return may_bootstrap && found_no_cluster && has_own_vote && is_majority(all->reachable, all);
 }
 
 /* Makes a promise to the candidate with the lowest id. A node that is a candidate itself yields

@@ -14,8 +14,8 @@
 /* The control nodes of which a majority must agree: the nodes under `join`, and this node. */
 struct hm_electorate {
     size_t total;
-    size_t there;    /* nodes that responded in the last few seconds, including this node */
-    size_t promised; /* nodes that have promised to let this node bootstrap the cluster */
+    size_t reachable; /* nodes that responded in the last few seconds, including this node */
+    size_t promised;  /* nodes that have promised to let this node bootstrap the cluster */
 };
 
 /* Loads the file `promise` at startup. */

@@ -106,16 +106,18 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
     struct hm_electorate all = hm_cluster_bootstrap_electorate(node);
     struct hm_name whose;
     const struct hm_promise *lost = find_lost_promise(node, &whose);
-    if (all.there <= 1 && !may_any_node_bootstrap(node)) { /* for example, after `hivemind join` */
+    if (all.reachable <= 1 &&
+        !may_any_node_bootstrap(node)) { /* for example, after `hivemind join` */
         hm_buf_printf(&line,
                       "no cluster yet: no other control node responds. Check that the other nodes "
                       "are running and that no firewall blocks UDP or TCP port %u",
                       node->config.addr.port);
-    } else if (2 * all.there <= all.total) {
+    } else if (2 * all.reachable <= all.total) {
         hm_buf_printf(&line,
                       "no cluster yet: bootstrapping requires %zu of the %zu control nodes listed "
                       "under `join`, and %zu %s reachable",
-                      all.total / 2 + 1, all.total, all.there, all.there == 1 ? "is" : "are");
+                      all.total / 2 + 1, all.total, all.reachable,
+                      all.reachable == 1 ? "is" : "are");
     } else if (lost) {
         hm_buf_printf(&line,
                       "no cluster yet: %s has promised to let only %s at %s bootstrap the cluster. "
@@ -131,7 +133,7 @@ bool hm_cluster_bootstrap_status_text(const struct hm_node *node, char *text, si
         hm_buf_printf(&line,
                       "no cluster yet: %zu of %zu control nodes are choosing the node that "
                       "bootstraps the cluster",
-                      all.there, all.total);
+                      all.reachable, all.total);
     }
     add_missing(&line, node);
     snprintf(text, size, "%s", hm_buf_text(&line));
@@ -151,9 +153,9 @@ void hm_cluster_bootstrap_status_report(struct hm_node *node)
     if (!listened || !hm_cluster_bootstrap_status_text(node, text, sizeof text)) {
         return;
     }
-    size_t there = hm_cluster_bootstrap_electorate(node).there;
-    if (there != cluster_bootstrap->logged_reachable) {
-        cluster_bootstrap->logged_reachable = there;
+    size_t reachable = hm_cluster_bootstrap_electorate(node).reachable;
+    if (reachable != cluster_bootstrap->logged_reachable) {
+        cluster_bootstrap->logged_reachable = reachable;
         if (is_stranded(node)) {
             hm_io_queue_log(node, HM_LOG_ERROR, "not in a cluster", "reason=\"%s\"", text);
         } else {

@@ -204,7 +204,8 @@ static void role_changed(struct hm_node *node, const struct hm_log_effect *effec
                                  : "none");
     }
     if (node->phase == HM_PHASE_JOINING && !hm_id_is_none(&effect->peer.id)) {
-        node->upward->asks(node, NULL); /* the leader can admit this node at its new address */
+        node->upward->schedule_join(node,
+                                    NULL); /* the leader can admit this node at its new address */
     }
     if (event_log->was_leader && !leads) {
         hm_member_removal_clear_reports(node);
@@ -462,7 +463,7 @@ static void notice_removal(struct hm_node *node)
     } else if (node->now >= node->event_log->silent_at) {
         node->event_log->silent_at = node->now + silence;
         if (votes || (!in_contact && known)) {
-            node->upward->asks(node, NULL);
+            node->upward->schedule_join(node, NULL);
         } else {
             hm_phase_enter(node, HM_PHASE_JOINING, "not a member");
         }

@@ -320,7 +320,7 @@ void hm_join_requests_on_moved_reply(struct hm_node *node, const struct hm_sende
         if (former->call && former->call == message->moved_reply.call) {
             former->moved = message->moved_reply.same;
             former->is_taken = !former->moved;
-            node->upward->asks(node, NULL);
+            node->upward->schedule_join(node, NULL);
         }
         return;
     }

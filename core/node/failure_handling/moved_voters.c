@@ -87,8 +87,8 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
     all->count += slot == all->count;
     forward_join(node, join);
     if (is_news) {
-        node->upward->asks(node,
-                           &requester->addr); /* the voter must learn this node's address too */
+        node->upward->schedule_join(
+            node, &requester->addr); /* the voter must learn this node's address too */
     }
 }
 

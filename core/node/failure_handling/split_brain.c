@@ -128,7 +128,7 @@ void hm_split_brain_on_conflict(struct hm_node *node, const struct hm_sender *se
     if (node->phase == HM_PHASE_JOINING && node->cluster == 0 && reported->cluster != 0) {
         /* The first node of a cluster need not be listed under `join` on the other nodes. A
          * false address is harmless, because the response requires a control certificate. */
-        node->upward->asks(node, &reported->addr);
+        node->upward->schedule_join(node, &reported->addr);
         return;
     }
     bool is_control_member = node->control.raft && node->phase == HM_PHASE_MEMBER;

@@ -25,10 +25,10 @@
 #define MARK_LINE_BYTES 80u
 
 struct hm_stale_data_directory {
-    bool reported; /* a rollback was detected */
-    bool checked;  /* the named logs were checked against the complete event log */
-    bool marked;   /* MARK_FILE exists */
-    hm_ms look_at; /* until when the node waits for the leaders of its logs */
+    bool reported;    /* a rollback was detected */
+    bool checked;     /* the named logs were checked against the complete event log */
+    bool marked;      /* MARK_FILE exists */
+    hm_ms wait_until; /* until when the node waits for the leaders of its logs */
 };
 
 void hm_stale_data_directory_note_rollback(struct hm_node *node, const char *sign)
@@ -36,7 +36,7 @@ void hm_stale_data_directory_note_rollback(struct hm_node *node, const char *sig
     if (!node->stale_data_directory->reported) {
         node->stale_data_directory->reported = node->is_rolled_back = true;
         node->stale_data_directory->checked = false;
-        node->stale_data_directory->look_at = node->now + LEADERS_MS;
+        node->stale_data_directory->wait_until = node->now + LEADERS_MS;
         hm_io_queue_log(node, HM_LOG_WARN, "data directory was rolled back", "evidence=\"%s\"",
                         sign);
     }
@@ -143,7 +143,7 @@ static void pump_set_back(struct hm_node *node)
         check_named_logs(node);
     }
     if (node->is_rolled_back && node->phase == HM_PHASE_MEMBER &&
-        (has_leaders(node) || node->now >= disk->look_at)) {
+        (has_leaders(node) || node->now >= disk->wait_until)) {
         node->is_rolled_back = false;
         hm_raft_note_rollback(node->control.raft);
         hm_named_logs_note_forgotten(node);
@@ -168,7 +168,7 @@ void hm_stale_data_directory_note_start(struct hm_node *node, const struct hm_id
 static hm_ms set_back_deadline(const struct hm_node *node)
 {
     return node->phase == HM_PHASE_MEMBER && node->is_rolled_back
-               ? node->stale_data_directory->look_at
+               ? node->stale_data_directory->wait_until
                : HM_NEVER;
 }
 

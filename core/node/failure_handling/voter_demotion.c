@@ -10,10 +10,10 @@
 #include "core/node/runtime/io_queue.h"
 #include "core/node/runtime/outgoing_requests.h"
 
-#define LOOK_MS 1000u
+#define CHECK_INTERVAL_MS 1000u
 
 struct hm_voter_demotion {
-    hm_ms look_at;
+    hm_ms next_check_at;
 };
 
 /* Queries the leader, because a node that was removed from the voters while it was stopped
@@ -23,12 +23,12 @@ struct hm_voter_demotion {
 static void query_leader(struct hm_node *node)
 {
     if (!node->gives_up_control || hm_node_is_leader(node) ||
-        node->now < node->voter_demotion->look_at) {
+        node->now < node->voter_demotion->next_check_at) {
         return;
     }
     struct hm_message request = HM_MSG(control_query);
-    node->voter_demotion->look_at = node->now + LOOK_MS;
-    hm_outgoing_query(node, HM_CALL_CONTROL, 0, node->now + LOOK_MS, &request);
+    node->voter_demotion->next_check_at = node->now + CHECK_INTERVAL_MS;
+    hm_outgoing_query(node, HM_CALL_CONTROL, 0, node->now + CHECK_INTERVAL_MS, &request);
     size_t count = node->known_count + node->config.join_count;
     if (count) {
         size_t at = (size_t)hm_random_below(&node->random, count);
@@ -40,8 +40,8 @@ static void query_leader(struct hm_node *node)
 
 static hm_ms next_query(const struct hm_node *node)
 {
-    bool asks = node->gives_up_control && !hm_node_is_leader(node);
-    return asks ? node->voter_demotion->look_at : HM_NEVER;
+    bool must_query = node->gives_up_control && !hm_node_is_leader(node);
+    return must_query ? node->voter_demotion->next_check_at : HM_NEVER;
 }
 
 /* Returns true if this node still participates in a named log. A log without a quorum is

@@ -45,7 +45,7 @@ struct hm_change_wait {
     uint64_t token;
     struct hm_version version;
     struct hm_name service; /* empty: all services of the host */
-    bool asks;              /* an announcement: the report lists the rejected virtual hosts */
+    bool is_announcement;   /* an announcement: the report lists the rejected virtual hosts */
     struct hm_addr addr;
     bool is_unready; /* an affected instance is drained or unhealthy */
     char *warning;   /* owned; NULL: none */
@@ -132,7 +132,7 @@ void hm_propagation_report_begin(struct hm_node *node, uint64_t token,
                                     .token = token,
                                     .version = {node->boot, change->version},
                                     .service = change->service,
-                                    .asks = origin->requested == HM_MSG_announce,
+                                    .is_announcement = origin->requested == HM_MSG_announce,
                                     .addr = change->addr,
                                     .is_unready = change->is_unready,
                                     .warning = hm_copy_text(change->warning),
@@ -288,7 +288,7 @@ static void note_commit(const struct hm_node *node, struct hm_change_wait *wait)
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes refused = {0};
-    if (wait->asks) {
+    if (wait->is_announcement) {
         refused = hm_local_services_refusal(node, &wait->service, &arena);
     }
     snprintf(wait->refused, sizeof wait->refused, "%.*s", HM_TEXT(refused));

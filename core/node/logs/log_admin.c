@@ -308,13 +308,13 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log known;
-    bool there = hm_log_records_find(&node->view->records, &name, &arena, &known);
+    bool is_found = hm_log_records_find(&node->view->records, &name, &arena, &known);
     if (meant && meant < hm_log_records_next_id(&node->view->records) &&
-        !(there && known.record.id == meant)) {
+        !(is_found && known.record.id == meant)) {
         hm_incoming_answer_status(node, request->token, HM_OK, "log %s was deleted%s", name.text,
-                                  there ? "; a new log with the same name has been created since"
-                                        : "");
-    } else if (there) {
+                                  is_found ? "; a new log with the same name has been created since"
+                                           : "");
+    } else if (is_found) {
         struct hm_message once = *request->message;
         once.log_delete.log = known.record.id; /* a retry must delete the same log */
         submit_record(node, &(struct hm_request){.message = &once, .token = request->token}, &name,
@@ -501,7 +501,7 @@ static void tick_log_admin(struct hm_node *node)
 static hm_ms log_admin_deadline(const struct hm_node *node)
 {
     bool leads = hm_raft_role(node->control.raft) == HM_RAFT_LEADER;
-    return leads ? hm_named_logs_event_log(node)->upkeep.look_at : HM_NEVER;
+    return leads ? hm_named_logs_event_log(node)->upkeep.next_check_at : HM_NEVER;
 }
 
 const struct hm_subsystem hm_subsystem_log_admin = {

@@ -5,15 +5,15 @@
 
 #include <string.h>
 
-#define PAGE_ENTRIES  4096u
-#define PAGE_BYTES    (1u << 20) /* this size plus one entry of any size fits into a message */
-#define WAIT_MOST_MS  30000u
-#define SESSION_SHOWN 9u /* bytes shown: the timestamp, and 18 of the 74 random bits */
+#define PAGE_ENTRIES         4096u
+#define PAGE_BYTES           (1u << 20) /* this size plus one entry of any size fits into a message */
+#define WAIT_MOST_MS         30000u
+#define SESSION_PREFIX_BYTES 9u /* bytes shown: the timestamp, and 18 of the 74 random bits */
 
 bool hm_log_reads_is_shortened(const struct hm_id *session)
 {
-    return !hm_id_is_none(session) &&
-           !HM_FIND(session->bytes + SESSION_SHOWN, sizeof *session - SESSION_SHOWN, byte, *byte);
+    return !hm_id_is_none(session) && !HM_FIND(session->bytes + SESSION_PREFIX_BYTES,
+                                               sizeof *session - SESSION_PREFIX_BYTES, byte, *byte);
 }
 
 static void fill_page(const struct hm_replica *replica, const struct hm_log_read *read,
@@ -64,7 +64,8 @@ void hm_log_reads_serve(struct hm_node *node, uint64_t token, const struct hm_na
         /* A client that knows a full session id could make that session's entries look like
          * retries. */
         HM_EACH(page->items, page->items_count, item) {
-            memset(item->session.bytes + SESSION_SHOWN, 0, sizeof item->session - SESSION_SHOWN);
+            memset(item->session.bytes + SESSION_PREFIX_BYTES, 0,
+                   sizeof item->session - SESSION_PREFIX_BYTES);
         }
     }
     hm_incoming_answer(node, token, &message);

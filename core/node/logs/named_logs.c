@@ -129,7 +129,7 @@ static struct hm_named *add_log(struct hm_node *node, uint32_t id,
     named->upkeep = (struct hm_upkeep){.raft = hm_participant_raft(participant),
                                        .log = named->name.text,
                                        .role = ctx ? ctx->module->roles[0] : NULL,
-                                       .look_at = node->now};
+                                       .next_check_at = node->now};
     HM_APPEND(carried->named, carried->named_count) = named;
     return named;
 }
@@ -305,7 +305,7 @@ static void handle_notice(struct hm_node *node, struct hm_named *named,
         hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER) {
         hm_io_queue_log(node, HM_LOG_INFO, "became leader", "log=%s term=%llu", named->name.text,
                         (unsigned long long)effect->number);
-        named->upkeep.look_at = node->now;
+        named->upkeep.next_check_at = node->now;
     } else if (effect->notice == HM_RAFT_REMOVED && node->phase == HM_PHASE_LEAVING &&
                !hm_named_logs_votes(node)) {
         node->stop_at = node->now;
@@ -349,8 +349,8 @@ static hm_ms named_deadline(const struct hm_node *node)
     for (size_t i = 0; i < node->named_logs->named_count; i++) {
         const struct hm_named *named = node->named_logs->named[i];
         if (hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER && named->name.size &&
-            named->upkeep.look_at < soonest) {
-            soonest = named->upkeep.look_at;
+            named->upkeep.next_check_at < soonest) {
+            soonest = named->upkeep.next_check_at;
         }
     }
     return soonest;
@@ -393,7 +393,7 @@ bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *n
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_listed_log log;
-    size_t count, voting = 0, there = 0;
+    size_t count, voting = 0, available = 0;
     const struct hm_voter *voters = hm_raft_voters(named->upkeep.raft, &count);
     if (hm_raft_has_quorum(named->upkeep.raft, node->now) ||
         hm_named_logs_is_excluded(node, named) ||
@@ -404,9 +404,9 @@ bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *n
     HM_EACH(count ? voters : log.record.voters, count ? count : log.record.voters_count, voter) {
         const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
         voting += voter->voting;
-        there += voter->voting && member && hm_named_logs_is_carrier(&log, member);
+        available += voter->voting && member && hm_named_logs_is_carrier(&log, member);
     }
-    return 2 * there <= voting;
+    return 2 * available <= voting;
 }
 
 void hm_named_logs_hand_over(struct hm_node *node)

@@ -11,7 +11,7 @@
 #include "core/node/runtime/peers.h"
 #include "core/state/authorization.h"
 
-#define LOOK_MS 100u
+#define CHECK_INTERVAL_MS 100u
 
 static bool is_among(const struct hm_id *ids, size_t count, const struct hm_id *id)
 {
@@ -133,10 +133,10 @@ static bool add_newcomer(struct hm_node *node, const struct hm_upkeep *upkeep)
 
 void hm_voter_selection_tick(struct hm_node *node, struct hm_upkeep *upkeep)
 {
-    if (node->now < upkeep->look_at) {
+    if (node->now < upkeep->next_check_at) {
         return;
     }
-    upkeep->look_at = node->now + LOOK_MS;
+    upkeep->next_check_at = node->now + CHECK_INTERVAL_MS;
     if (!upkeep->alone && add_newcomer(node, upkeep)) {
         return;
     }

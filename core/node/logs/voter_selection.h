@@ -5,9 +5,9 @@
 
 struct hm_upkeep {
     struct hm_raft *raft;
-    const char *log;  /* the log's name, for messages */
-    const char *role; /* role that a replica needs in addition to `control`; NULL: none */
-    hm_ms look_at;    /* when to check the voters next */
+    const char *log;     /* the log's name, for messages */
+    const char *role;    /* role that a replica needs in addition to `control`; NULL: none */
+    hm_ms next_check_at; /* when to check the voters next */
     struct hm_id left[HM_RAFT_VOTERS_MAX]; /* voters that have left, and must be removed */
     size_t left_count;
     struct hm_id excluded[HM_RAFT_VOTERS_MAX]; /* control nodes that must not replicate the log */

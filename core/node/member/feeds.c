@@ -21,8 +21,8 @@
  * again after a restart. */
 struct hm_refused_events {
     struct refused {
-        uint64_t position; /* position of the last rejected event; 0: already requested */
-        uint32_t asks;     /* pulls since a control node last responded */
+        uint64_t position;         /* position of the last rejected event; 0: already requested */
+        uint32_t unanswered_pulls; /* pulls since a control node last responded */
     } items[HM_FEED_COUNT];
     uint32_t forgeries;
     bool is_from_control; /* hm_feed_input() is handling a stream that a control node signed */
@@ -53,7 +53,7 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_sender *sender,
     if (message->kind == HM_MSG_feed_range) {
         hm_feed_checks_on_range(node, &sender->peer, &message->feed_range);
         if (hm_trust_is_control(node, &sender->key)) {
-            node->refused_events->items[number].asks = 0;
+            node->refused_events->items[number].unanswered_pulls = 0;
         }
     }
     node->refused_events->is_from_control = hm_trust_is_control(node, &sender->key);
@@ -155,9 +155,9 @@ static void pull_refused_events(struct hm_node *node)
                 node->now + REQUEST_MS + hm_random_below(&node->random, node->view->total + 1);
         }
         if (one->position <= place.position) {
-            one->asks = 0;
-        } else if (one->asks++ == REQUESTS) {
-            one->asks = 0;
+            one->unanswered_pulls = 0;
+        } else if (one->unanswered_pulls++ == REQUESTS) {
+            one->unanswered_pulls = 0;
             feed_is_behind(node, feed);
         } else if (hm_trust_pick_control(node, &control)) {
             hm_io_queue_send(node, &control, &HM_MSG(feed_pull, .feed = feed, .after = place));

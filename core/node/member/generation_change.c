@@ -53,7 +53,7 @@ static void request_digest(struct hm_node *node, const struct hm_sender *sender)
     struct hm_peer peers[HM_PEERS_MAX + 2] = {sender->peer};
     if (node->phase == HM_PHASE_JOINING) {
         /* After `control rejoin`, the node may know only failed nodes. */
-        node->upward->asks(node, &sender->peer.addr);
+        node->upward->schedule_join(node, &sender->peer.addr);
         return;
     }
     if (node->phase != HM_PHASE_MEMBER || node->now < following->request_at) {

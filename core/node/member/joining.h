@@ -13,7 +13,7 @@ const char *hm_joining_obstacle(const struct hm_node *node);
  * The text of the reason is no evidence of that: anyone with the cluster key can supply it. */
 bool hm_joining_is_revoked(const struct hm_node *node);
 
-/* Implement the callbacks `joins` and `asks` of struct hm_upward. */
+/* Implement the callbacks `joins` and `schedule_join` of struct hm_upward. */
 void hm_joining_begin(struct hm_node *node);
 void hm_joining_send_soon(struct hm_node *node, const struct hm_addr *whom);
 

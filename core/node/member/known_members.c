@@ -291,7 +291,7 @@ static void refresh_slices(struct hm_node *node)
         return;
     }
     node->known_members->changed = false;
-    hm_required_roles_look(node);
+    hm_required_roles_schedule_check(node);
     if (node->is_control && node->view->cluster &&
         (!node->slice.started || !hm_partial_view_is_whole(&node->slice))) {
         look_up_slice(node);
@@ -350,23 +350,24 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
         forget_useless(node);
         return;
     }
-    const struct hm_neighbors_query *ask = &message->neighbors_query;
+    const struct hm_neighbors_query *query = &message->neighbors_query;
     struct hm_peer peers[HM_RINGS_DEPTH];
     struct hm_member members[HM_RINGS_DEPTH];
-    struct hm_message tell = HM_MSG(neighbors_reply, .ring = ask->ring, .forward = ask->forward,
-                                    .position = node->slice.position, .members = members);
-    if (ask->ring >= node->config.rings || node->slice.position < ask->position) {
+    struct hm_message reply =
+        HM_MSG(neighbors_reply, .ring = query->ring, .forward = query->forward,
+               .position = node->slice.position, .members = members);
+    if (query->ring >= node->config.rings || node->slice.position < query->position) {
         return; /* this node lags behind the sender, which will retry */
     }
-    size_t count = hm_partial_view_beside(&node->slice, ask->ring, ask->forward, peers);
+    size_t count = hm_partial_view_beside(&node->slice, query->ring, query->forward, peers);
     for (size_t i = 0; i < count; i++) {
         const struct hm_member *member = hm_members_find(&node->view->members, &peers[i].id);
         if (!member) {
             break;
         }
-        members[tell.neighbors_reply.members_count++] = *member;
+        members[reply.neighbors_reply.members_count++] = *member;
     }
-    hm_io_queue_send(node, &sender->peer, &tell);
+    hm_io_queue_send(node, &sender->peer, &reply);
 }
 
 static void pump_slice(struct hm_node *node)

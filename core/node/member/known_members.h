@@ -51,7 +51,7 @@ bool hm_known_members_is_refresh_call(const struct hm_node *node, uint64_t call)
 /* Tracks whether each role that this node's roles require has a live node. */
 
 /* Schedules a check of the required roles, after members have failed, recovered, joined or left. */
-void hm_required_roles_look(struct hm_node *node);
+void hm_required_roles_schedule_check(struct hm_node *node);
 /* Returns a required role that has no live node, or NULL. */
 const char *hm_required_roles_missing(const struct hm_node *node);
 

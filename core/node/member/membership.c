@@ -188,7 +188,7 @@ static void handle_notice(struct hm_node *node, const struct hm_effect *effect)
     if (node->report_at == HM_NEVER) {
         node->report_at = node->now + REPORT_AGAIN_MS;
     }
-    hm_required_roles_look(node);
+    hm_required_roles_schedule_check(node);
     switch (effect->notice) {
     case HM_SWIM_DOUBT:
         report_suspicion(node, effect, false);
@@ -428,11 +428,11 @@ static void free_swim(struct hm_node *node)
     hm_swim_fini(&node->swim);
 }
 
-static void look_at_member(struct hm_node *node, const struct hm_addr *,
-                           const struct hm_member *member)
+static void probe_member(struct hm_node *node, const struct hm_addr *,
+                         const struct hm_member *member)
 {
     if (member) {
-        hm_swim_look(&node->swim, node->now, &member->id);
+        hm_swim_probe_now(&node->swim, node->now, &member->id);
     }
 }
 
@@ -445,7 +445,7 @@ static void suspect_refusing(struct hm_node *node, const struct hm_addr *,
 }
 
 const struct hm_subsystem hm_subsystem_membership = {
-    .stream_down = look_at_member,
+    .stream_down = probe_member,
     .refused = suspect_refusing,
     .size = sizeof(struct hm_membership),
     .phases = HM_IN_CLUSTER,

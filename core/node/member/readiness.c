@@ -11,14 +11,14 @@
 
 #include <string.h>
 
-#define LOOK_MS      5000u /* check interval; shorter than SWIM retains a temporary member */
-#define LOOK_SOON_MS 500u  /* interval while a role is missing, or may be */
+#define CHECK_INTERVAL_MS      5000u /* check interval; shorter than SWIM retains a temporary member */
+#define FAST_CHECK_INTERVAL_MS 500u /* interval while a role is missing, or may be */
 /* A role is missing only after its members have been down for this long, which tolerates quick
  * restarts. */
-#define CALM_MS        2000u
-#define SERVES_LOOK_MS 1000u
-#define SETTLE_MS      1000u /* longer than most elections */
-#define SETTLE_LOOK_MS 10u
+#define CALM_MS          2000u
+#define SERVING_CHECK_MS 1000u
+#define SETTLE_MS        1000u /* longer than most elections */
+#define SETTLE_CHECK_MS  10u
 
 struct hm_required_role {
     const char *role;
@@ -34,7 +34,7 @@ struct hm_required_roles {
     struct hm_required_role *roles;
     size_t count;
     bool changed; /* a SWIM result, or the set of members with the roles, has changed */
-    hm_ms look_at;
+    hm_ms next_check_at;
 };
 
 static void open_required(struct hm_node *node)
@@ -104,11 +104,11 @@ static void probe_role_members(struct hm_node *node, const struct hm_required_ro
 
 /* ---- part hooks ---- */
 
-void hm_required_roles_look(struct hm_node *node)
+void hm_required_roles_schedule_check(struct hm_node *node)
 {
     if (node->required_roles->count) {
         node->required_roles->changed = true;
-        node->required_roles->look_at = node->now;
+        node->required_roles->next_check_at = node->now;
     }
 }
 
@@ -121,11 +121,12 @@ static bool is_calm(const struct hm_required_roles *required)
 static void tick_required(struct hm_node *node)
 {
     struct hm_required_roles *required = node->required_roles;
-    if (node->now < required->look_at) {
+    if (node->now < required->next_check_at) {
         return;
     }
     required->changed = true;
-    required->look_at = node->now + (is_calm(required) ? LOOK_MS : LOOK_SOON_MS);
+    required->next_check_at =
+        node->now + (is_calm(required) ? CHECK_INTERVAL_MS : FAST_CHECK_INTERVAL_MS);
     for (size_t i = 0; i < required->count; i++) {
         probe_role_members(node, &required->roles[i]);
     }
@@ -134,7 +135,7 @@ static void tick_required(struct hm_node *node)
 /* Nodes that SWIM does not monitor are probed periodically. */
 static hm_ms required_deadline(const struct hm_node *node)
 {
-    return node->required_roles->look_at;
+    return node->required_roles->next_check_at;
 }
 
 static void check_required_role(struct hm_node *node, struct hm_required_role *role)
@@ -222,10 +223,10 @@ static void check_ready(struct hm_node *node)
 
 /* A role needs a few milliseconds to apply a change, which is not a fault. The node therefore
  * records since when every check has found a role that is not serving. */
-static void look_whether_roles_serve(struct hm_node *node)
+static void check_roles_serving(struct hm_node *node)
 {
-    if (node->ready_reported && node->now >= node->serves_look_at) {
-        node->serves_look_at = node->now + SERVES_LOOK_MS;
+    if (node->ready_reported && node->now >= node->serving_check_at) {
+        node->serving_check_at = node->now + SERVING_CHECK_MS;
         if (hm_roles_all_serve(node)) {
             node->unserved_since = 0;
             node->has_served = true;
@@ -238,15 +239,15 @@ static void look_whether_roles_serve(struct hm_node *node)
 static void settle_ready(struct hm_node *node)
 {
     check_ready(node);
-    look_whether_roles_serve(node);
+    check_roles_serving(node);
 }
 
 static hm_ms ready_deadline(const struct hm_node *node)
 {
     if (!node->ready_reported && node->now < node->settled_by) {
-        return hm_min(node->settled_by, node->now + SETTLE_LOOK_MS);
+        return hm_min(node->settled_by, node->now + SETTLE_CHECK_MS);
     }
-    return node->unserved_since ? node->serves_look_at : HM_NEVER;
+    return node->unserved_since ? node->serving_check_at : HM_NEVER;
 }
 
 const struct hm_subsystem hm_subsystem_ready = {.settle = settle_ready, .deadline = ready_deadline};

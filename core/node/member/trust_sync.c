@@ -15,9 +15,9 @@
 #include "core/node/runtime/trusted_nodes_internal.h"
 #include "core/state/authorization.h"
 
-#define LOOK_MS       1000u
-#define LISTED_WANTED 3u /* nodes of each role that a plain host wants in its list */
-#define REQUESTS      3u
+#define CHECK_INTERVAL_MS 1000u
+#define LISTED_WANTED     3u /* nodes of each role that a plain host wants in its list */
+#define REQUESTS          3u
 
 /* ---- the trusted list ---- */
 
@@ -52,11 +52,11 @@ void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
     if (hm_joining_is_own_call(node, list->call)) {
         node->provenance.trusted = HM_STATE_FROM_CONTROL;
     }
-    node->trust->look_at = node->now;
+    node->trust->next_check_at = node->now;
     if (!is_known && had_list) {
         hm_io_queue_log(node, HM_LOG_INFO, "control certificate accepted", "addr=%s",
                         HM_ADDR_TEXT(&sender->peer.addr));
-        node->upward->asks(node, &sender->peer.addr);
+        node->upward->schedule_join(node, &sender->peer.addr);
     }
 }
 
@@ -110,7 +110,7 @@ bool hm_trust_sync_accepts_digest(struct hm_node *node, const struct hm_sender *
                          digest->cluster == node->cluster && is_same;
     if (is_acceptable) { /* the list may be outdated, since no control node responds */
         node->provenance.trusted = HM_STATE_FROM_DISK;
-        node->trust->look_at = node->now;
+        node->trust->next_check_at = node->now;
     }
     return is_acceptable;
 }
@@ -124,7 +124,7 @@ void hm_trust_sync_on_event(struct hm_node *node, const struct hm_event *event)
     hm_ms later = node->carries_state ? 0 : hm_random_below(&node->random, node->view->total + 1);
     trust->is_outdated = true;
     trust->wanted = (struct hm_feed_position){event->epoch, event->index};
-    trust->look_at = trust->requests_left ? trust->look_at : node->now + later;
+    trust->next_check_at = trust->requests_left ? trust->next_check_at : node->now + later;
     trust->requests_left = node->is_control ? 0 : REQUESTS;
 }
 
@@ -204,10 +204,10 @@ static void tick_trust(struct hm_node *node)
 {
     HM_LOCAL(hm_buf, roles);
     struct hm_trust *trust = node->trust;
-    if (node->now < trust->look_at) {
+    if (node->now < trust->next_check_at) {
         return;
     }
-    trust->look_at = node->now + LOOK_MS;
+    trust->next_check_at = node->now + CHECK_INTERVAL_MS;
     if (trust->requests_left < REQUESTS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
         trust->requests_left =
             0; /* stop only after one request, because the list may be ahead of the log */
@@ -223,19 +223,19 @@ static void tick_trust(struct hm_node *node)
         }
     } else if (trust->requests_left || (waits && node->now >= trust->request_at)) {
         trust->requests_left -= trust->requests_left > 0;
-        trust->request_at = node->now + LOOK_MS;
+        trust->request_at = node->now + CHECK_INTERVAL_MS;
         hm_known_members_want_fresh(node, 0);
     } else if (node->provenance.trusted != HM_STATE_FROM_CONTROL) {
-        hm_known_members_want_fresh(node, LOOK_MS);
+        hm_known_members_want_fresh(node, CHECK_INTERVAL_MS);
     } else if (!waits) {
-        trust->look_at =
+        trust->next_check_at =
             HM_NEVER; /* until the next list or key event: an idle host must not wake */
     }
 }
 
 static hm_ms trust_deadline(const struct hm_node *node)
 {
-    return node->trust->look_at;
+    return node->trust->next_check_at;
 }
 
 static void free_trust(struct hm_node *node)

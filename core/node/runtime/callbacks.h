@@ -90,7 +90,7 @@ struct hm_upward {
     /* Schedules a join request to `whom`, or to the next known address if `whom` is NULL. A
      * member that suspects it was removed also uses this callback, and remains a member
      * meanwhile. */
-    void (*asks)(struct hm_node *node, const struct hm_addr *whom);
+    void (*schedule_join)(struct hm_node *node, const struct hm_addr *whom);
     /* Calls hm_node_stop(). */
     void (*stops)(struct hm_node *node, hm_ms now);
 };

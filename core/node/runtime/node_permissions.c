@@ -61,7 +61,7 @@ void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *
                                 struct hm_event *event, struct hm_arena *arena)
 {
     struct hm_message body;
-    HM_LOCAL(hm_buf, shown);
+    HM_LOCAL(hm_buf, redacted);
     if (hm_id_is_none(from) || hm_permissions_has_rights(node, from) ||
         hm_message_decode_first(event->body, arena, &body) != HM_OK) {
         return;
@@ -74,8 +74,8 @@ void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *
         changes[i].value.size *= !hm_scope_role(&changes[i].scope, NULL);
     }
     if (count) {
-        hm_message_encode(&shown, &body);
-        event->body = hm_arena_copy(arena, hm_buf_view(&shown));
+        hm_message_encode(&redacted, &body);
+        event->body = hm_arena_copy(arena, hm_buf_view(&redacted));
     }
 }
 
@@ -236,14 +236,14 @@ enum hm_status hm_permissions_role_request(struct hm_node *node, const struct hm
                                            const struct hm_id *from,
                                            const struct hm_message *message)
 {
-    struct hm_role_call ask;
+    struct hm_role_call role_call;
     /* The control node that forwards a request may lag behind, for example because its disk is
      * full. */
     if (!hm_id_is_none(&sender->requester) && hm_id_equal(from, &sender->requester) &&
         !hm_permissions_find_member(node, from) && hm_authorization_is_revoked(node->view, from)) {
         return deny_request(node, from, message->kind);
     }
-    if (!hm_role_request_unwrap(message, &ask) || ask.source == HM_SOURCE_CLIENT) {
+    if (!hm_role_request_unwrap(message, &role_call) || role_call.source == HM_SOURCE_CLIENT) {
         return HM_OK;
     }
     /* A client must not pose as a module: this node would forward the request under its own
@@ -251,14 +251,15 @@ enum hm_status hm_permissions_role_request(struct hm_node *node, const struct hm
     if (hm_id_is_none(from)) {
         return deny_request(node, from, message->kind);
     }
-    if (ask.source != HM_SOURCE_PEER) {
+    if (role_call.source != HM_SOURCE_PEER) {
         return HM_OK;
     }
     const struct hm_member *requester = hm_members_find(&node->view->members, from);
-    const struct hm_member *requested = hm_members_find(&node->view->members, &ask.node);
-    bool may = node->is_control ? requester && hm_member_has_role(requester, ask.role.text) &&
-                                      requested && hm_member_has_role(requested, ask.role.text)
-                                : hm_trust_is_control(node, &sender->key);
+    const struct hm_member *requested = hm_members_find(&node->view->members, &role_call.node);
+    bool may = node->is_control
+                   ? requester && hm_member_has_role(requester, role_call.role.text) && requested &&
+                         hm_member_has_role(requested, role_call.role.text)
+                   : hm_trust_is_control(node, &sender->key);
     return may ? HM_OK : deny_request(node, from, message->kind);
 }
 

@@ -35,8 +35,8 @@ struct hm_module_ctx {
     struct hm_machine machine; /* the state machine of the module's log, if it has one */
     uint32_t log;              /* id of that log; 0: the module has no log */
     hm_ms wake_at;
-    uint32_t asks;        /* number of pending requests to roles */
-    struct hm_buf denial; /* why the module's last denied write was denied */
+    uint32_t pending_request_count; /* number of pending requests to roles */
+    struct hm_buf denial;           /* why the module's last denied write was denied */
     hm_ms denied_at;
     hm_rejection_handler *on_rejections; /* set only by the host role */
 };
@@ -115,7 +115,7 @@ struct hm_node {
     bool ready_reported;
     /* When readiness is reported even if roles do not serve; 0: not waiting yet. */
     hm_ms settled_by;
-    hm_ms serves_look_at;    /* when to check again whether the roles serve the current state */
+    hm_ms serving_check_at;  /* when to check again whether the roles serve the current state */
     bool has_served;         /* all roles have served the current state at least once */
     hm_ms unserved_since;    /* since when some role has not been serving; 0: all roles serve */
     uint32_t level;          /* committed feature level; 0: unknown, or read from the local state */

@@ -152,7 +152,7 @@ struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const s
         bool has_responded = !since || hm_raft_answered_after(raft, &voter->id, since);
         if (hm_id_equal(&voter->id, &node->id) ||
             (has_responded && !(leaves && is_doubtful(node, &voter->id)))) {
-            others.there++;
+            others.available++;
         } else {
             others.missing = member ? member->name : hm_name_of(HM_IP_TEXT(&voter->addr));
         }
@@ -162,7 +162,7 @@ struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const s
 
 bool hm_peers_lack_quorum(const struct hm_other_voters *others, bool leaves, struct hm_outcome *out)
 {
-    bool lack = others->count && 2 * others->there <= others->count;
+    bool lack = others->count && 2 * others->available <= others->count;
     if (lack) { /* debian/hivemind.prerm matches the text "would be no quorum" */
         out->status = HM_DENIED;
         snprintf(out->reason, sizeof out->reason,

@@ -42,7 +42,7 @@ bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t at
 /* The voters that would remain after one voter is removed. */
 struct hm_other_voters {
     size_t count;
-    size_t there;
+    size_t available;
     struct hm_name missing; /* the name of one unavailable voter */
 };
 

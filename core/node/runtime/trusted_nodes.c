@@ -250,7 +250,7 @@ void hm_trust_renew(struct hm_node *node)
     hm_trust_accept_list(node, &list);
     node->provenance.trusted = HM_STATE_FROM_DISK;
     trust->is_outdated = false;
-    trust->look_at = node->now;
+    trust->next_check_at = node->now;
 }
 
 /* ---- lookups ---- */

@@ -15,8 +15,8 @@ struct hm_trust {
     /* The configuration has role control, but the list does not allow the role. The node runs
      * without the role until it is allowed. */
     bool withholds_control;
-    hm_ms look_at;    /* next periodic check; see member/trust_sync.c */
-    hm_ms request_at; /* when to repeat the request for the roles that are not allowed yet */
+    hm_ms next_check_at; /* next periodic check; see member/trust_sync.c */
+    hm_ms request_at;    /* when to repeat the request for the roles that are not allowed yet */
     struct hm_feed_position wanted; /* the list is requested until it reaches this date */
     uint32_t requests_left; /* remaining requests; limited because any host can emit the event */
 };

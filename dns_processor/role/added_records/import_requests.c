@@ -13,7 +13,7 @@ struct plan {
     struct hm_dns *dns;
     const struct hm_records *records;
     struct hm_arena arena;
-    struct hm_dns_import_request ask;
+    struct hm_dns_import_request request;
     const char *zone;
     struct hm_dns_name zone_name;
     struct hm_module_write write;
@@ -62,7 +62,7 @@ static void report_shadowed(struct plan *plan, struct hm_bytes name,
                             const struct hm_dns_static *own)
 {
     for (uint32_t i = 0; i < own->count; i++) {
-        if (hm_dns_name_change_hidden(plan->dns, plan->ask.zone, name, own->sets[i].type, false,
+        if (hm_dns_name_change_hidden(plan->dns, plan->request.zone, name, own->sets[i].type, false,
                                       &plan->hidden)) {
             hm_put_u8(&plan->hidden, '\n');
         }
@@ -73,12 +73,12 @@ static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name 
 {
     struct hm_dns_static own;
     struct hm_bytes key = hm_dns_zone_key(&plan->arena, plan->zone, name->name);
-    const struct hm_module_record *there =
+    const struct hm_module_record *existing =
         hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, key);
     /* An invalid record that an attacker committed can still be listed and removed. */
     bool lists_or_removes =
-        there && (name->records.size == 0 ||
-                  (plan->ask.checks && hm_bytes_equal(there->value, name->records)));
+        existing && (name->records.size == 0 ||
+                     (plan->request.checks && hm_bytes_equal(existing->value, name->records)));
     bool is_valid = is_sound(plan, name, &own);
     own.count = is_valid ? own.count : 0;
     if (!is_valid && !lists_or_removes) {
@@ -89,7 +89,7 @@ static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name 
     }
     hm_dns_write_if(&plan->write, HM_DNS_SCOPE_RECORDS, key, name->index);
     hm_dns_write_change(&plan->write, HM_DNS_SCOPE_RECORDS, key, own.count > 0, name->records);
-    if (plan->ask.checks) {
+    if (plan->request.checks) {
         report_shadowed(plan, name->name, &own);
     }
     return HM_OK;
@@ -114,14 +114,14 @@ static enum hm_status check_room(struct plan *plan)
 
 static enum hm_status check_import(struct plan *plan, const struct hm_role_request *request)
 {
-    if (!hm_dns_import_request_read(request->body, &plan->arena, &plan->ask) ||
-        plan->ask.names.items_count > HM_DNS_IMPORT_NAMES_MAX) {
+    if (!hm_dns_import_request_read(request->body, &plan->arena, &plan->request) ||
+        plan->request.names.items_count > HM_DNS_IMPORT_NAMES_MAX) {
         hm_buf_append_text(&plan->why, "malformed import request");
         return HM_BAD_BYTES;
     }
     /* The sender of this request type may lack the permission to write. */
-    plan->ask.checks = plan->ask.checks || request->number == HM_DNS_REQUEST_CHECK_IMPORT;
-    plan->zone = hm_dns_text(&plan->arena, plan->ask.zone);
+    plan->request.checks = plan->request.checks || request->number == HM_DNS_REQUEST_CHECK_IMPORT;
+    plan->zone = hm_dns_text(&plan->arena, plan->request.zone);
     if (hm_dns_name_parse(plan->zone, &plan->zone_name) != HM_OK ||
         !hm_dns_accepts_records(plan->dns->ctx, plan->zone)) {
         hm_buf_printf(&plan->why,
@@ -129,16 +129,16 @@ static enum hm_status check_import(struct plan *plan, const struct hm_role_reque
                       plan->zone);
         return HM_NOT_FOUND;
     }
-    plan->write = hm_dns_write_new(&plan->arena, plan->ask.names.items_count);
-    for (uint32_t i = 0; i < plan->ask.names.items_count; i++) {
-        enum hm_status status = add_name(plan, &plan->ask.names.items[i]);
+    plan->write = hm_dns_write_new(&plan->arena, plan->request.names.items_count);
+    for (uint32_t i = 0; i < plan->request.names.items_count; i++) {
+        enum hm_status status = add_name(plan, &plan->request.names.items[i]);
         if (status != HM_OK) {
             return status;
         }
     }
     /* In a dry run, the command counts the names itself, because its removals free capacity
      * before this batch is written. */
-    return plan->ask.checks ? HM_OK : check_room(plan);
+    return plan->request.checks ? HM_OK : check_room(plan);
 }
 
 /* ---- role hooks ---- */
@@ -152,13 +152,13 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         return false;
     }
     enum hm_status status = check_import(&plan, request);
-    if (status == HM_OK && !plan.ask.checks) {
+    if (status == HM_OK && !plan.request.checks) {
         static const struct hm_dns_written then = {
             .conflict = "one of the names was changed concurrently. Repeat the import; the records "
                         "committed so far are kept",
             .check = "repeat the import later"};
         hm_dns_reply_when_written(dns, request, &plan.write,
-                                  hm_dns_reply_until(dns, request, plan.ask.timeout_ms), &then);
+                                  hm_dns_reply_until(dns, request, plan.request.timeout_ms), &then);
     } else {
         hm_module_reply(dns->ctx, request->token,
                         &(struct hm_reply){.status = status,

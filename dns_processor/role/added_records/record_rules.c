@@ -136,9 +136,10 @@ static enum hm_dns_sources sources_of(const struct hm_dns_name_change *change)
  * below the name. */
 static bool cluster_has(const struct hm_dns_name_change *change, const char *within)
 {
-    return hm_dns_cluster_has(change->dns->ctx, NULL,
-                              hm_dns_build_shown(change->dns->composer.build, &change->zone_name),
-                              change->zone, within);
+    return hm_dns_cluster_has(
+        change->dns->ctx, NULL,
+        hm_dns_build_find_tag_filter(change->dns->composer.build, &change->zone_name), change->zone,
+        within);
 }
 
 static const struct hm_dns_name arpa = {.size = 6, .wire = "\4arpa"};

@@ -44,7 +44,7 @@ static bool list_hidden(struct hm_dns *dns, const char *zone, struct hm_bytes wi
 }
 
 /* Logs a warning, once, if the static records at a name are shadowed. */
-static void look_at_name(struct hm_dns *dns, const char *zone, struct hm_bytes within)
+static void warn_if_shadowed(struct hm_dns *dns, const char *zone, struct hm_bytes within)
 {
     HM_LOCAL(hm_buf, types);
     HM_LOCAL(hm_buf, why);
@@ -85,7 +85,7 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
                                  : note->kind == HM_CHANGE_VHOST ? name_within(note->key, zone)
                                                                  : (struct hm_bytes){0};
         if (within.size) {
-            look_at_name(dns, zone, within);
+            warn_if_shadowed(dns, zone, within);
         }
     }
 }
@@ -154,17 +154,17 @@ static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_configure
         urcu_qsbr_thread_online();
         const struct hm_dns_zone *served = hm_dns_map_zone_of(dns->composer.build->map, &name);
         const struct hm_dns_image *image = served ? hm_dns_zone_signed(served) : NULL;
-        bool is_there = !image;
+        bool exists = !image;
         if (image) {
             struct hm_dns_image_match found;
             HM_LOCAL(hm_buf, wildcard);
             hm_dns_image_look_up(image, hm_dns_name_bytes(&name), &found);
             hm_buf_append(&wildcard, "\1*", 2);
             hm_buf_append(&wildcard, found.encloser.data, found.encloser.size);
-            is_there = found.at || found.cut || hm_dns_image_find(image, hm_buf_view(&wildcard));
+            exists = found.at || found.cut || hm_dns_image_find(image, hm_buf_view(&wildcard));
         }
         urcu_qsbr_thread_offline();
-        if (!is_there) {
+        if (!exists) {
             hm_buf_printf(out,
                           "%.*s does not resolve: %s is a secondary zone that does not contain "
                           "this name. Add the name on the primary server\n",
@@ -203,7 +203,7 @@ static bool answer_announced(struct hm_dns *dns, const struct hm_role_request *r
     return true;
 }
 
-static void end_look(struct hm_dns *dns)
+static void free_state(struct hm_dns *dns)
 {
     hm_buf_fini(&dns->shadowed_records->reported);
 }
@@ -212,5 +212,5 @@ const struct hm_dns_subsystem hm_dns_subsystem_shadowed_records = {
     .keeps = HM_DNS_STATE(shadowed_records),
     .changed = on_change,
     .requested = answer_announced,
-    .fini = end_look,
+    .fini = free_state,
 };

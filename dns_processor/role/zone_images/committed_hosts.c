@@ -15,22 +15,22 @@ static bool collect_host(void *context, const struct hm_name *name, struct hm_dn
 {
     const struct hm_dns_committed_hosts *hosts = context;
     struct hm_module_host host;
-    bool there = hm_committed_find_host(hosts->table, name, &host);
-    if (there) {
+    bool is_found = hm_committed_find_host(hosts->table, name, &host);
+    if (is_found) {
         hm_dns_collect_host(&host, true, out);
     }
-    return there;
+    return is_found;
 }
 
 static bool shows_host(void *context, const struct hm_name *name,
-                       const struct hm_dns_shown_tags *shown)
+                       const struct hm_dns_tag_filter *tag_filter)
 {
     const struct hm_dns_committed_hosts *hosts = context;
     struct hm_module_host host;
     HM_LOCAL(hm_dns_targets, services);
     hm_committed_host_instances(hosts->table, name, hm_dns_collect_instance, &services);
     return hm_committed_find_host(hosts->table, name, &host) &&
-           hm_dns_host_is_shown(&host, &services, shown);
+           hm_dns_host_matches_filter(&host, &services, tag_filter);
 }
 
 static bool collect_vhost(void *context, const char *name, struct hm_name *service,

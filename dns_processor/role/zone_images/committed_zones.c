@@ -43,9 +43,9 @@ struct hm_dns_committed_zones {
     struct hm_dns_committed_zone **zones; /* the zones whose images are needed */
     size_t zone_count;
     struct hm_dns_slice slice;
-    uint32_t serial;  /* serial of the event whose changes are being reported */
-    hm_ms publish_at; /* time at which the event has ended; HM_NEVER: everything is published */
-    hm_ms look_at;    /* next time to check which zones are needed */
+    uint32_t serial;     /* serial of the event whose changes are being reported */
+    hm_ms publish_at;    /* time at which the event has ended; HM_NEVER: everything is published */
+    hm_ms next_check_at; /* next time to check which zones are needed */
     struct hm_dns_writer *publisher;
 
     pthread_mutex_t
@@ -447,19 +447,19 @@ static void remove_all(struct hm_dns_committed_zones *committed)
     }
     sift_published(committed);
     committed->publish_at = HM_NEVER;
-    committed->look_at = 0;
+    committed->next_check_at = 0;
 }
 
-static void look_at_needs(struct hm_dns *dns, hm_ms now)
+static void update_needed_zones(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
-    committed->look_at = HM_NEVER;
+    committed->next_check_at = HM_NEVER;
     HM_EACH(dns->zones.items, dns->zones.count, named) {
         size_t place = find_zone(dns, named->name);
         bool needed = hm_dns_committed_is_needed(dns, named);
         bool exported = now < named->exported_until && is_composed(named);
         if (exported) {
-            committed->look_at = hm_min(committed->look_at, named->exported_until);
+            committed->next_check_at = hm_min(committed->next_check_at, named->exported_until);
         }
         if ((needed || exported) && place == committed->zone_count) {
             add_zone(dns, named->name);
@@ -527,7 +527,7 @@ static void rebuild_zones(struct hm_dns *dns, const struct hm_bytes *key)
             hm_dns_committed_zone_rebuild(zone);
         }
     }
-    committed->look_at = 0;
+    committed->next_check_at = 0;
 }
 
 static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
@@ -537,7 +537,7 @@ static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
         remove_all(committed); /* events may have been skipped, so the history starts again */
     }
     if (!dns->complete || committed->zone_count == 0) {
-        committed->look_at = hm_dns_is_setting(&note->scope) ? 0 : committed->look_at;
+        committed->next_check_at = hm_dns_is_setting(&note->scope) ? 0 : committed->next_check_at;
         return;
     }
     if (dns->serial != committed->serial) {
@@ -584,7 +584,7 @@ enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name
         owner->exported_until = now + EXPORT_MS;
     }
     if (find_zone(dns, owner->name) == committed->zone_count) {
-        look_at_needs(dns, now);
+        update_needed_zones(dns, now);
     }
     size_t index;
     struct hm_dns_committed_zone *zone = find_composed(committed, apex, &index);
@@ -618,22 +618,22 @@ static void configure_committed(struct hm_dns *dns)
 
 /* Does nothing, but wakes the node's thread so that it rechecks anything waiting for a
  * publication. */
-static void on_shown(struct hm_module_ctx *, void *)
+static void on_published(struct hm_module_ctx *, void *)
 {
 }
 
 /* Runs in the publisher's thread. */
-static void post_shown(void *context)
+static void post_published(void *context)
 {
-    bool posted = hm_module_post(context, on_shown, NULL);
+    bool posted = hm_module_post(context, on_published, NULL);
     HM_ASSERT(posted);
 }
 
 static enum hm_status start_publisher(struct hm_dns *dns, struct hm_buf *)
 {
     /* Posting fails in the simulator, which has only one thread. */
-    if (hm_module_post(dns->ctx, on_shown, NULL)) {
-        hm_dns_writer_start(dns->committed_zones->publisher, post_shown, dns->ctx);
+    if (hm_module_post(dns->ctx, on_published, NULL)) {
+        hm_dns_writer_start(dns->committed_zones->publisher, post_published, dns->ctx);
     }
     return HM_OK;
 }
@@ -649,13 +649,13 @@ static void compose_some(struct hm_dns_committed_zones *committed, hm_ms now)
     }
 }
 
-static void publish_and_look(struct hm_dns *dns, hm_ms now)
+static void publish_and_check_zones(struct hm_dns *dns, hm_ms now)
 {
     if (now >= dns->committed_zones->publish_at) {
         publish_zones(dns);
     }
-    if (now >= dns->committed_zones->look_at) {
-        look_at_needs(dns, now);
+    if (now >= dns->committed_zones->next_check_at) {
+        update_needed_zones(dns, now);
     }
     compose_some(dns->committed_zones, now);
 }
@@ -663,7 +663,7 @@ static void publish_and_look(struct hm_dns *dns, hm_ms now)
 static hm_ms committed_deadline(const struct hm_dns *dns)
 {
     const struct hm_dns_committed_zones *committed = dns->committed_zones;
-    hm_ms next = hm_min(committed->publish_at, committed->look_at);
+    hm_ms next = hm_min(committed->publish_at, committed->next_check_at);
     for (size_t i = 0; i < committed->zone_count; i++) {
         next = committed->zones[i]->is_whole ? next : 0;
     }
@@ -690,7 +690,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_committed_zones = {
     .configured = configure_committed,
     .start = start_publisher,
     .changed = follow_note,
-    .tick = publish_and_look,
+    .tick = publish_and_check_zones,
     .deadline = committed_deadline,
     .fini = end_committed,
 };

@@ -17,9 +17,9 @@ static bool is_committed(const struct hm_dns *dns, const struct hm_dns_configure
 static bool reply_when_committed(struct hm_dns *dns, const struct hm_role_request *request,
                                  hm_ms until)
 {
-    struct hm_dns_zone_operation ask;
-    (void)hm_dns_zone_operation_read(request->body, NULL, &ask);
-    const struct hm_dns_configured_zone *zone = hm_dns_zones_find(&dns->zones, ask.zone);
+    struct hm_dns_zone_operation operation;
+    (void)hm_dns_zone_operation_read(request->body, NULL, &operation);
+    const struct hm_dns_configured_zone *zone = hm_dns_zones_find(&dns->zones, operation.zone);
     if (!zone) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "the zone was removed from the configuration by a reload");
@@ -51,12 +51,12 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     if (request->number != HM_DNS_REQUEST_COMMIT || !dns->complete) {
         return false;
     }
-    struct hm_dns_zone_operation ask;
-    if (!hm_dns_zone_operation_read(request->body, NULL, &ask)) {
+    struct hm_dns_zone_operation operation;
+    if (!hm_dns_zone_operation_read(request->body, NULL, &operation)) {
         hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
-    struct hm_dns_configured_zone *zone = hm_dns_zones_find(&dns->zones, ask.zone);
+    struct hm_dns_configured_zone *zone = hm_dns_zones_find(&dns->zones, operation.zone);
     if (!hm_id_is_none(&request->from)) {
         hm_dns_reply(dns, request->token, HM_BAD_ARGUMENT,
                      "this node does not have the dns role. Run the command on the DNS node whose "
@@ -75,7 +75,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         zone->write_at = 0;
         dns->zones.write_at = 0;
         HM_DNS_CALL_SUBSYSTEMS(commit_zone, dns, zone->name)
-        hm_dns_reply_when_able(dns, request, hm_dns_reply_until(dns, request, ask.timeout_ms),
+        hm_dns_reply_when_able(dns, request, hm_dns_reply_until(dns, request, operation.timeout_ms),
                                reply_when_committed);
     }
     return true;

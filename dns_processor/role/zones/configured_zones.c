@@ -314,7 +314,7 @@ static void compare_items(struct hm_dns_configured_zone *zone, const struct hm_r
 /* Reads the committed options that affect answers; a missing option has its default. A value
  * that this release cannot parse is ignored, except that an unrestricted zone then publishes no
  * services, because some may have to be hidden. Returns true if any option changed. */
-static bool look_at_options(struct hm_dns_configured_zone *zone, const struct hm_records *records)
+static bool reload_options(struct hm_dns_configured_zone *zone, const struct hm_records *records)
 {
     static const char *const names[] = {HM_DNS_OPTION_SOURCES,     HM_DNS_OPTION_SHOW,
                                         HM_DNS_OPTION_SOA,         HM_DNS_OPTION_HOST_NAMES,
@@ -341,9 +341,9 @@ static bool look_at_options(struct hm_dns_configured_zone *zone, const struct hm
     zone->options_hash = hash;
     zone->sources = values[0].size ? zone->sources : HM_DNS_SOURCES_CLUSTER_RECORDS;
     (void)hm_dns_sources_read(values[0], &zone->sources);
-    zone->shown = values[1].size ? zone->shown : (struct hm_dns_shown_tags){0};
-    if (!hm_dns_shown_tags_read(values[1], &zone->shown)) {
-        zone->shown.limited = values[1].size > 0;
+    zone->tag_filter = values[1].size ? zone->tag_filter : (struct hm_dns_tag_filter){0};
+    if (!hm_dns_tag_filter_parse(values[1], &zone->tag_filter)) {
+        zone->tag_filter.limited = values[1].size > 0;
     }
     zone->soa = values[2].size ? zone->soa : (struct hm_dns_soa_settings){0};
     (void)!hm_dns_soa_read(values[2], &zone->soa);
@@ -363,7 +363,7 @@ uint32_t hm_dns_serial_base(const struct hm_records *records, const char *zone)
     return hm_get_u32(&in); /* returns 0 if this release does not know the format */
 }
 
-static bool look_at(struct hm_dns_configured_zone *zone, const struct hm_records *records)
+static bool reload_settings(struct hm_dns_configured_zone *zone, const struct hm_records *records)
 {
     const struct hm_module_record *record =
         hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name));
@@ -379,7 +379,7 @@ static bool look_at(struct hm_dns_configured_zone *zone, const struct hm_records
         read_committed(zone, record->value);
         zone->reported = false;
     }
-    changed = look_at_options(zone, records) || changed;
+    changed = reload_options(zone, records) || changed;
     zone->index = record->index;
     if (zone->agreement != HM_DNS_ZONE_UNSOUND) {
         hm_buf_clear(&zone->differing);
@@ -395,13 +395,13 @@ static bool look_at(struct hm_dns_configured_zone *zone, const struct hm_records
     return changed;
 }
 
-bool hm_dns_zones_look(struct hm_dns_zones *zones, const struct hm_records *records,
-                       struct hm_bytes name)
+bool hm_dns_zones_reload_settings(struct hm_dns_zones *zones, const struct hm_records *records,
+                                  struct hm_bytes name)
 {
     struct hm_dns_configured_zone *one = name.size ? hm_dns_zones_find(zones, name) : NULL;
-    bool changed = one && look_at(one, records);
+    bool changed = one && reload_settings(one, records);
     for (size_t i = 0; i < zones->count && !name.size; i++) {
-        changed |= look_at(&zones->items[i], records);
+        changed |= reload_settings(&zones->items[i], records);
     }
     zones->write_at = 0;
     return changed;
@@ -411,7 +411,7 @@ bool hm_dns_zones_look(struct hm_dns_zones *zones, const struct hm_records *reco
 
 bool hm_dns_zones_show_some(const struct hm_dns_zones *zones)
 {
-    return HM_FIND(zones->items, zones->count, zone, zone->shown.limited) != NULL;
+    return HM_FIND(zones->items, zones->count, zone, zone->tag_filter.limited) != NULL;
 }
 
 bool hm_dns_zones_wait(const struct hm_dns_zones *zones)
@@ -483,7 +483,7 @@ struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_configured_z
     config.settings.reverse_count = zone->crowded ? 0 : config.settings.reverse_count;
     config.pending = !known;
     config.sources = zone->sources;
-    config.shown = zone->shown;
+    config.tag_filter = zone->tag_filter;
     config.soa = zone->soa.expire ? zone->soa : config.soa;
     config.host_names = zone->host_names;
     config.serial_base = zone->serial_base;

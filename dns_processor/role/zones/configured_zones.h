@@ -37,11 +37,11 @@ struct hm_dns_configured_zone {
     /* The zone is new and its zone file is not committed yet. The zone returns SERVFAIL
      * meanwhile, because resolvers would cache NXDOMAIN. */
     bool awaits_first_commit;
-    struct hm_dns_shown_tags shown; /* the last valid committed tag filter */
-    struct hm_dns_soa_settings soa; /* the last valid committed SOA settings */
-    bool host_names;                /* publish HOST.ZONE too; the last valid committed setting */
-    uint32_t serial_base;           /* committed base of the serial (serials.c) */
-    uint64_t options_hash;          /* hash of the options for the fields above */
+    struct hm_dns_tag_filter tag_filter; /* the last valid committed tag filter */
+    struct hm_dns_soa_settings soa;      /* the last valid committed SOA settings */
+    bool host_names;       /* publish HOST.ZONE too; the last valid committed setting */
+    uint32_t serial_base;  /* committed base of the serial (serials.c) */
+    uint64_t options_hash; /* hash of the options for the fields above */
     enum hm_dns_agreement agreement;
     uint64_t index; /* index of the committed settings; 0: none */
     struct hm_buf committed_bytes;
@@ -79,8 +79,8 @@ void hm_dns_zones_set(struct hm_dns_zones *zones, const struct hm_dns_settings *
 void hm_dns_zones_try_again(struct hm_dns_zones *zones);
 /* Rereads the committed settings of zone `name`, or of all zones if `name` is empty. Returns
  * true if DNS answers change. */
-bool hm_dns_zones_look(struct hm_dns_zones *zones, const struct hm_records *records,
-                       struct hm_bytes name);
+bool hm_dns_zones_reload_settings(struct hm_dns_zones *zones, const struct hm_records *records,
+                                  struct hm_bytes name);
 /* Returns true if any zone publishes only selected services (`show`). Its virtual hosts then
  * depend on their services. */
 bool hm_dns_zones_show_some(const struct hm_dns_zones *zones);
@@ -114,7 +114,7 @@ void hm_dns_zone_config_set_secondary(struct hm_dns_zone_config *config,
 /* Builds, in `arena`, the next write of settings for new or reloaded zones, and sets their
  * `in_write`. The write also records that this node (`self`) serves them. Returns false if
  * nothing is due. Sets `write_at` to the time of the next call, or to HM_NEVER if a call is
- * needed only after hm_dns_zones_look or hm_dns_zones_set. */
+ * needed only after hm_dns_zones_reload_settings or hm_dns_zones_set. */
 bool hm_dns_zones_write(struct hm_dns_zones *zones, hm_ms now, const struct hm_records *records,
                         const struct hm_dns_self *self, struct hm_arena *arena,
                         struct hm_module_write *out);

@@ -114,7 +114,7 @@ static bool has_cut(const struct hm_dns_delegations *delegations,
     HM_LOCAL(hm_arena, arena);
     return hm_dns_static_has(records, HM_DNS_NS) &&
            (zone->sources != HM_DNS_SOURCES_CLUSTER_RECORDS ||
-            !hm_dns_cluster_has(ctx, delegations->view, &zone->shown, zone->name,
+            !hm_dns_cluster_has(ctx, delegations->view, &zone->tag_filter, zone->name,
                                 hm_dns_text(&arena, within)));
 }
 
@@ -245,8 +245,8 @@ static void add_reverse(const struct hm_dns_zones *own, struct hm_dns_delegation
     }
 }
 
-bool hm_dns_delegations_look(struct hm_dns_delegations *delegations, const struct hm_dns_zones *own,
-                             struct hm_module_ctx *ctx)
+bool hm_dns_delegations_reload(struct hm_dns_delegations *delegations,
+                               const struct hm_dns_zones *own, struct hm_module_ctx *ctx)
 {
     const struct hm_records *records = hm_module_records(ctx);
     struct hm_dns_delegations fresh = {.view = delegations->view};

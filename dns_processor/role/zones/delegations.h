@@ -32,8 +32,8 @@ struct hm_dns_delegations {
 
 /* Reads the committed zones and their servers again. Returns true if the delegations have
  * changed. */
-bool hm_dns_delegations_look(struct hm_dns_delegations *delegations, const struct hm_dns_zones *own,
-                             struct hm_module_ctx *ctx);
+bool hm_dns_delegations_reload(struct hm_dns_delegations *delegations,
+                               const struct hm_dns_zones *own, struct hm_module_ctx *ctx);
 /* Returns true if the zones in `own` may contain a delegation to `zone` or to its reverse zones. */
 bool hm_dns_delegations_concern(const struct hm_dns_delegations *delegations,
                                 const struct hm_dns_zones *own, struct hm_bytes zone);

@@ -10,8 +10,8 @@
 #include <time.h>
 
 struct hm_dns_serials {
-    uint64_t write; /* the pending write of a zone's base; 0: none */
-    hm_ms look_at;  /* next time to check whether a zone needs a base */
+    uint64_t write;      /* the pending write of a zone's base; 0: none */
+    hm_ms next_check_at; /* next time to check whether a zone needs a base */
 };
 
 /* Commits a base for which the zone has `serial` after this write, which itself increases the
@@ -44,11 +44,11 @@ static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
 /* Commits a base for zones that need images for the first time, so that their serials start at
  * the Unix time. A node with a skewed clock does not write, because a serial cannot be lowered
  * again. */
-static void look_at_zones(struct hm_dns *dns, hm_ms now)
+static void commit_serial_bases(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_serials *serials = dns->serials;
     const struct hm_records *records = hm_module_records(dns->ctx);
-    serials->look_at = HM_NEVER;
+    serials->next_check_at = HM_NEVER;
     for (size_t i = 0; i < dns->zones.count && !serials->write; i++) {
         const struct hm_dns_configured_zone *zone = &dns->zones.items[i];
         struct hm_bytes base = {0};
@@ -56,22 +56,22 @@ static void look_at_zones(struct hm_dns *dns, hm_ms now)
             !hm_dns_committed_is_needed(dns, zone)) {
             continue;
         }
-        serials->look_at = now + HM_DNS_WRITE_AGAIN_MS;
+        serials->next_check_at = now + HM_DNS_WRITE_AGAIN_MS;
         if (hm_clock_compare(&dns->clock, dns->ctx) >= HM_CLOCK_UNDECIDED) {
             write_serial(dns, zone->name, (uint32_t)time(NULL), NULL, HM_NEVER);
         }
     }
 }
 
-static hm_ms next_look(const struct hm_dns *dns)
+static hm_ms check_deadline(const struct hm_dns *dns)
 {
-    return dns->complete && !dns->serials->write ? dns->serials->look_at : HM_NEVER;
+    return dns->complete && !dns->serials->write ? dns->serials->next_check_at : HM_NEVER;
 }
 
 static void follow_note(struct hm_dns *dns, const struct hm_change_note *note)
 {
     if (hm_dns_is_about(note, HM_DNS_SCOPE_ZONES) || hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
-        dns->serials->look_at = 0;
+        dns->serials->next_check_at = 0;
     }
 }
 
@@ -130,17 +130,17 @@ static bool handle_reply(struct hm_dns *dns, uint64_t write, const struct hm_rep
     return is_ours;
 }
 
-static void look_again(struct hm_dns *dns)
+static void schedule_check(struct hm_dns *dns)
 {
-    dns->serials->look_at = 0;
+    dns->serials->next_check_at = 0;
 }
 
 const struct hm_dns_subsystem hm_dns_subsystem_serials = {
     .keeps = HM_DNS_STATE(serials),
-    .configured = look_again,
+    .configured = schedule_check,
     .changed = follow_note,
     .requested = handle_request,
     .written = handle_reply,
-    .tick = look_at_zones,
-    .deadline = next_look,
+    .tick = commit_serial_bases,
+    .deadline = check_deadline,
 };

@@ -10,9 +10,9 @@
 
 #include <jansson.h>
 
-#define ZONES_A_PAGE      128u
-#define NAMES_IN_TEXT_MAX 8u
-#define ZONE_SHOWN_BYTES  256u /* maximum bytes of a zone name shown in a reply */
+#define ZONES_A_PAGE       128u
+#define NAMES_IN_TEXT_MAX  8u
+#define ZONE_DISPLAY_BYTES 256u /* maximum bytes of a zone name shown in a reply */
 
 /* Truncates an untrusted string from a record so that it fits into a message. */
 static struct hm_bytes truncate_text(struct hm_bytes text)
@@ -21,9 +21,9 @@ static struct hm_bytes truncate_text(struct hm_bytes text)
 }
 
 /* Limits the length of a zone's name in a sentence, because the key of a record may be longer. */
-static int shown_size(struct hm_bytes zone)
+static int display_size(struct hm_bytes zone)
 {
-    return (int)hm_min(zone.size, ZONE_SHOWN_BYTES);
+    return (int)hm_min(zone.size, ZONE_DISPLAY_BYTES);
 }
 
 /* ---- listing zones ---- */
@@ -156,8 +156,8 @@ static void reply_with_missing_zone(struct hm_dns *dns, const struct hm_role_req
         const char *zone = hm_dns_text(&arena, key);
         struct names sides[2] = {0}; /* servers without and with the zone */
         HM_EACH(nodes, count, node) {
-            struct hm_bytes said = hm_dns_zone_key(&arena, zone, *node);
-            bool has = hm_dns_record_find(records, HM_DNS_SCOPE_NAMED, said);
+            struct hm_bytes record_key = hm_dns_zone_key(&arena, zone, *node);
+            bool has = hm_dns_record_find(records, HM_DNS_SCOPE_NAMED, record_key);
             add_name(&sides[has], *node);
         }
         more += sides[0].count > 0;
@@ -202,7 +202,7 @@ static void refuse_named(struct hm_dns *dns, const struct hm_role_request *reque
                  "zone %.*s is still configured on %.*s. Remove it from dns.zones there and reload "
                  "(systemctl reload, or SIGHUP). A node that will not return stops counting after "
                  "`hivemind leave`, or when it is detected as failed",
-                 shown_size(zone), (const char *)zone.data, HM_TEXT(*live));
+                 display_size(zone), (const char *)zone.data, HM_TEXT(*live));
 }
 
 static void reply_with_plan(struct hm_dns *dns, const struct hm_role_request *request,
@@ -216,7 +216,7 @@ static void reply_with_plan(struct hm_dns *dns, const struct hm_role_request *re
         dns, request->token, HM_OK,
         "Zone %.*s (log index %llu) is not configured on any DNS node. Its settings and static "
         "records will be deleted, and no new virtual hosts can be claimed in it.%s%s%.*s%s",
-        shown_size(zone->key), (const char *)zone->key.data, (unsigned long long)zone->index,
+        display_size(zone->key), (const char *)zone->key.data, (unsigned long long)zone->index,
         is_signed ? " Its DNSSEC keys will be deleted: first remove the DS record from the parent "
                     "zone, and wait two days."
                   : "",
@@ -326,7 +326,7 @@ static bool forget_zone(struct hm_dns *dns, const struct hm_role_request *reques
     if (!zone) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND,
                      "zone %.*s does not exist. Run `hivemind dns zones` to list the zones",
-                     shown_size(requested.zone), (const char *)requested.zone.data);
+                     display_size(requested.zone), (const char *)requested.zone.data);
     } else if (live.count) {
         refuse_named(dns, request, requested.zone, &live.text);
     } else if (!requested.now) {

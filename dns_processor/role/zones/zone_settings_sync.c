@@ -109,10 +109,10 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     }
     /* Rate-limit this scan: each changed record triggers it, and other nodes may change
      * thousands. */
-    size_t looked = dns->zones.count +
-                    hm_dns_record_count(hm_module_records(dns->ctx), HM_DNS_SCOPE_NAMED, NULL);
+    size_t scanned_count = dns->zones.count + hm_dns_record_count(hm_module_records(dns->ctx),
+                                                                  HM_DNS_SCOPE_NAMED, NULL);
     if (!dns->zone_settings_sync->write) {
-        dns->zone_settings_sync->rests_until = now + looked / ITEMS_PER_REST_MS;
+        dns->zone_settings_sync->rests_until = now + scanned_count / ITEMS_PER_REST_MS;
     }
 }
 

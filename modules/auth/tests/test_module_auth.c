@@ -30,7 +30,8 @@ static void set_up(struct hm_module_ctx *ctx, const struct hm_module *module)
     }
 }
 
-static enum hm_status ask(struct hm_module_ctx *ctx, uint8_t from, enum hm_message_kind kind)
+static enum hm_status send_request(struct hm_module_ctx *ctx, uint8_t from,
+                                   enum hm_message_kind kind)
 {
     struct hm_id id = id_of(from);
     return fixture_request(ctx, &id, &(struct hm_message){.kind = kind});
@@ -99,7 +100,7 @@ TEST(the_rest_passes)
     set_up(&ctx, &hm_auth_module);
     struct hm_message host = {.kind = HM_MSG_request_host};
     assert_int_equal(submit(&ctx, 3, 3, &host), HM_OK);
-    assert_int_equal(ask(&ctx, 9, HM_MSG_join), HM_OK);
+    assert_int_equal(send_request(&ctx, 9, HM_MSG_join), HM_OK);
     struct hm_message local = {.kind = HM_MSG_announce};
     assert_int_equal(fixture_request(&ctx, NULL, &local), HM_OK);
     /* The middleware passes an undecodable request on, and the core rejects it (permissions.c). */
@@ -114,8 +115,8 @@ TEST(every_request_is_a_line)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, &hm_log_module);
-    assert_int_equal(ask(&ctx, 2, HM_MSG_join), HM_OK);
-    assert_int_equal(ask(&ctx, 9, HM_MSG_services_query), HM_OK);
+    assert_int_equal(send_request(&ctx, 2, HM_MSG_join), HM_OK);
+    assert_int_equal(send_request(&ctx, 9, HM_MSG_services_query), HM_OK);
     struct hm_message announce = {.kind = HM_MSG_announce};
     announce.announce.service = hm_name_of("web");
     assert_int_equal(fixture_request(&ctx, NULL, &announce), HM_OK);

@@ -17,7 +17,7 @@
 static struct {
     const char *names; /* prefix of the host names, instead of "w" */
     struct {
-        bool is_there, is_drained, is_withdrawn, is_braked, is_control, is_store, has_database;
+        bool exists, is_drained, is_withdrawn, is_braked, is_control, is_store, has_database;
         unsigned load;
     } hosts[HOSTS_MAX];
     uint64_t index; /* log index of the pool's record */
@@ -28,8 +28,8 @@ static struct {
     struct {
         uint64_t number;
         size_t host;
-    } asks[REQUESTS_MAX];
-    size_t ask_count;
+    } requests[REQUESTS_MAX];
+    size_t request_count;
 } world;
 
 bool hm_module_has_state(const struct hm_module_ctx *ctx)
@@ -96,7 +96,7 @@ void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_v
                                                 .instance_count = !world.hosts[i].is_withdrawn,
                                                 .braked = world.hosts[i].is_braked};
         host.id.bytes[1] = 1;
-        if (world.hosts[i].is_there) {
+        if (world.hosts[i].exists) {
             see(context, &host);
         }
     }
@@ -111,7 +111,7 @@ void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *
         char text[4] = {'w', (char)('0' + i), 0};
         struct hm_name host = hm_name_of(text);
         bool has_it = hm_name_is(service, "web") || world.hosts[i].has_database;
-        if (world.hosts[i].is_there && has_it) {
+        if (world.hosts[i].exists && has_it) {
             each(context, &(struct hm_module_instance){.service = service,
                                                        .host = &host,
                                                        .served = !world.hosts[i].is_drained});
@@ -132,19 +132,19 @@ void hm_module_host_instances(const struct hm_module_ctx *ctx, const struct hm_n
     }
 }
 
-enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
-                                 uint64_t *number)
+enum hm_status hm_module_request(struct hm_module_ctx *ctx,
+                                 const struct hm_outgoing_request *request, uint64_t *number)
 {
-    size_t host = ask->node.bytes[0];
+    size_t host = request->node.bytes[0];
     (void)ctx;
-    assert_string_equal(ask->role, "host");
-    if (ask->number == HM_HOST_DRAIN) {
+    assert_string_equal(request->role, "host");
+    if (request->number == HM_HOST_DRAIN) {
         world.hosts[host].is_drained = true;
     } else {
-        assert_true(world.ask_count < REQUESTS_MAX);
-        world.asks[world.ask_count++].host = host;
+        assert_true(world.request_count < REQUESTS_MAX);
+        world.requests[world.request_count++].host = host;
     }
-    *number = world.ask_count;
+    *number = world.request_count;
     return HM_OK;
 }
 
@@ -198,7 +198,7 @@ static void set_up(struct hm_module_ctx *ctx, size_t hosts)
     memset(&world, 0, sizeof world);
     world.has_quorum = true;
     for (size_t i = 0; i < hosts; i++) {
-        world.hosts[i].is_there = true;
+        world.hosts[i].exists = true;
         world.hosts[i].load = 50;
     }
     fixture_init(ctx, &hm_autoscaler_module, false);
@@ -233,13 +233,13 @@ static void run_for(struct hm_module_ctx *ctx, unsigned seconds, const char *exp
     add_hosts(ctx);
     for (hm_ms end = ctx->now + 1000 * seconds; ctx->now < end;) {
         fixture_advance(ctx, ctx->now + 100);
-        for (size_t i = 0; i < world.ask_count; i++) {
+        for (size_t i = 0; i < world.request_count; i++) {
             HM_LOCAL(hm_buf, body);
-            size_t host = world.asks[i].host;
+            size_t host = world.requests[i].host;
             hm_host_load_encode(&(struct hm_host_load){world.hosts[host].load}, &body);
             ctx->module->role_reply(ctx, i + 1, &(struct hm_reply){.body = hm_buf_view(&body)});
         }
-        world.ask_count = 0;
+        world.request_count = 0;
     }
     assert_string_equal(world.ran, expected);
 }
@@ -249,23 +249,23 @@ TEST(test_least)
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
     world.state_as_of = 1; /* stale state from before the autoscaler started */
-    world.hosts[0].is_there = false;
+    world.hosts[0].exists = false;
     run_for(&ctx, 10, "");
     world.state_as_of = 0;
-    world.hosts[0].is_there = true;
+    world.hosts[0].exists = true;
     run_for(&ctx, 10, "");
     world.hosts[1].is_withdrawn = true; /* as containers do in a deploy */
     run_for(&ctx, 20, "");
     world.hosts[1].is_withdrawn = false;
     run_for(&ctx, 2, "");
-    world.hosts[0].is_there = false;
+    world.hosts[0].exists = false;
     run_for(&ctx, 2, "start 1,");
-    world.hosts[1].is_there = false; /* orders run one at a time */
+    world.hosts[1].exists = false; /* orders run one at a time */
     run_for(&ctx, 10, "");
-    world.hosts[2].is_there = true;
+    world.hosts[2].exists = true;
     run_for(&ctx, 3, "start 2,");
-    world.hosts[2].is_there = false; /* one host appears as another disappears */
-    world.hosts[1].is_there = world.hosts[3].is_there = true;
+    world.hosts[2].exists = false; /* one host appears as another disappears */
+    world.hosts[1].exists = world.hosts[3].exists = true;
     run_for(&ctx, 100, "");
     world.hosts[1].is_braked = world.hosts[3].is_drained = true;
     run_for(&ctx, 10, "");
@@ -284,7 +284,7 @@ TEST(test_numbers_of_living_hosts)
     set_up(&ctx, 4);
     world.names = "web-";
     run_for(&ctx, 10, "");
-    world.hosts[0].is_there = world.hosts[1].is_there = world.hosts[2].is_there = false;
+    world.hosts[0].exists = world.hosts[1].exists = world.hosts[2].exists = false;
     run_for(&ctx, 2, "start 4,");
     fixture_fini(&ctx);
 }
@@ -296,7 +296,7 @@ TEST(test_no_name_has_a_negative_number)
     set_up(&ctx, 2);
     world.names = "web--";
     run_for(&ctx, 10, "");
-    world.hosts[0].is_there = false;
+    world.hosts[0].exists = false;
     run_for(&ctx, 2, "start 1,");
     fixture_fini(&ctx);
 }
@@ -307,7 +307,7 @@ TEST(test_removal_brake)
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
     run_for(&ctx, 10, "");
-    world.hosts[0].is_there = false;
+    world.hosts[0].exists = false;
     world.hosts[1].is_braked = true;
     run_for(&ctx, 10, "");
     world.hosts[1].is_braked = false;
@@ -331,17 +331,17 @@ TEST(test_failed_orders)
     run_for(&ctx, 60, "start 1,"); /* retried a minute later, for the same machine */
     run_for(&ctx, 300 + 100, "");  /* next retry: two minutes after the second failure */
     run_for(&ctx, 30, "start 1,");
-    world.hosts[1].is_there = true;
+    world.hosts[1].exists = true;
     run_for(&ctx, 2, "");
-    world.hosts[1].is_there = false;
+    world.hosts[1].exists = false;
     run_for(&ctx, 2, "start 2,");
     world.failures++; /* the start command fails */
     run_for(&ctx, 58, "");
     run_for(&ctx, 10, "start 2,");
     run_for(&ctx, 150, "");
-    world.hosts[2].is_there = true; /* the host joins late */
+    world.hosts[2].exists = true; /* the host joins late */
     run_for(&ctx, 2, "");
-    world.hosts[2].is_there = false;
+    world.hosts[2].exists = false;
     run_for(&ctx, 2, "start 3,");
     fixture_fini(&ctx);
 }
@@ -352,11 +352,11 @@ TEST(test_a_machine_never_joins)
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
     run_for(&ctx, 10, "");
-    world.hosts[0].is_there = false;
+    world.hosts[0].exists = false;
     run_for(&ctx, 6, "start 1,");
-    world.hosts[2].is_there = true; /* after 5 s */
+    world.hosts[2].exists = true; /* after 5 s */
     run_for(&ctx, 2, "");
-    world.hosts[2].is_there = false;
+    world.hosts[2].exists = false;
     run_for(&ctx, 100, "start 2,");
     run_for(&ctx, 30, "start 2,"); /* a one-minute timeout, then a one-minute backoff */
     fixture_fini(&ctx);
@@ -369,17 +369,17 @@ TEST(test_no_host_is_left)
     struct hm_module_ctx ctx;
     set_up(&ctx, 2);
     run_for(&ctx, 10, "");
-    world.hosts[0].is_there = false;
+    world.hosts[0].exists = false;
     run_for(&ctx, 6, "start 1,");
-    world.hosts[2].is_there = true; /* after 5 s */
+    world.hosts[2].exists = true; /* after 5 s */
     run_for(&ctx, 2, "");
-    world.hosts[1].is_there = world.hosts[2].is_there = false;
+    world.hosts[1].exists = world.hosts[2].exists = false;
     run_for(&ctx, 14, "start 2,");
     run_for(&ctx, 20, "start 2,");
     run_for(&ctx, 45, "");
     run_for(&ctx, 20, "start 2,");
     run_for(&ctx, 1200, "start 2,start 2,start 2,start 2,start 2,start 2,");
-    world.hosts[3].is_there = true;
+    world.hosts[3].exists = true;
     run_for(&ctx, 4, "start 3,");
     fixture_fini(&ctx);
 }
@@ -391,7 +391,7 @@ TEST(test_load)
     world.hosts[0].load = 100; /* average load: 75 % */
     run_for(&ctx, 60, "");
     run_for(&ctx, 20, "start 1,");
-    world.hosts[2].is_there = true;
+    world.hosts[2].exists = true;
     world.hosts[2].load = 90;
     run_for(&ctx, 200, ""); /* the pool has `max` hosts */
     world.hosts[0].load = world.hosts[2].load = 45;
@@ -403,14 +403,14 @@ TEST(test_load)
     world.hosts[0].is_store = true; /* it may hold dataset rows */
     run_for(&ctx, 20, "stop 2 w2,");
     assert_true(world.hosts[2].is_drained && !world.hosts[0].is_drained);
-    world.hosts[2].is_there = false;
+    world.hosts[2].exists = false;
     run_for(&ctx, 200, ""); /* `min` hosts are left */
-    world.hosts[2].is_there = true;
+    world.hosts[2].exists = true;
     world.hosts[2].is_drained = false;
     world.hosts[0].load = world.hosts[1].load = 10;
     world.hosts[2].load = 5;
     run_for(&ctx, 70, "stop 3 w2,");
-    world.hosts[1].is_there = false; /* before the stopped host has left */
+    world.hosts[1].exists = false; /* before the stopped host has left */
     run_for(&ctx, 2, "start 4,");
     fixture_fini(&ctx);
 }
@@ -429,7 +429,7 @@ TEST(test_failed_stops)
     run_for(&ctx, 130, "stop 2 w0,");
     world.failures++;
     run_for(&ctx, 2, "");
-    world.hosts[1].is_there = false;
+    world.hosts[1].exists = false;
     run_for(&ctx, 2, "start 3,");
     fixture_fini(&ctx);
 }

@@ -170,7 +170,7 @@ TEST(a_container_has_its_service_when_the_configuration_leaves_it)
     struct hm_label own[] = {{{0}}, {hm_name_of("own-address=10.0.0.7")}};
     items[0] = container("own", own, &at[0], "10.0.0.7", 85);
     items[0].service.tags_count = 2;
-    ctx.asked_by_owner = true;
+    ctx.is_owner_request = true;
     send_list(&ctx, &list);
     expect_services(&ctx, "shop:85 at 10.0.0.7 +, shop:82 +");
     withdraw(&ctx, "shop", 85);

@@ -57,7 +57,7 @@ struct dc {
 };
 
 /* A request from one DC to another. */
-struct ask {
+struct request {
     struct node *from;
     struct node *to;
     uint64_t starts; /* start count of `from` */
@@ -68,8 +68,8 @@ static struct {
     struct sim_world world;
     struct dc dcs[DCS_MAX];
     size_t count;
-    struct ask *asks; /* all requests of the run, because a reply can be arbitrarily late */
-    size_t ask_count;
+    struct request *requests; /* all requests of the run, because a reply can be arbitrarily late */
+    size_t request_count;
     size_t decisions;
     hm_ms link_ms;
     hm_ms set_back; /* how far the clocks were turned back */
@@ -197,7 +197,7 @@ static const struct hm_record *find_record(const struct node *node, const char *
 
 /* Inspects the DNS records of the GIP (failover.c), whose addresses are 203.0.DC.1 and
  * 203.0.DC.2. */
-static void look_at_gip(const struct node *node)
+static void check_gip(const struct node *node)
 {
     const struct hm_record *record = find_record(node, "dc.dns", "example shop");
     struct hm_dns_addresses answer;
@@ -212,11 +212,11 @@ static void look_at_gip(const struct node *node)
     }
 }
 
-static void look(const struct node *node)
+static void observe_node(const struct node *node)
 {
     struct dc *dc = node->dc;
     const struct hm_record *record = find_record(node, HM_DC_SCOPE, "state");
-    look_at_gip(node);
+    check_gip(node);
     if (record && record->index > dc->index) {
         struct hm_arena arena = {0};
         struct hm_dc_record decoded;
@@ -270,11 +270,11 @@ static bool is_cut(const struct node *a, const struct node *b)
 
 static void hear_answer(void *context, uint64_t number, struct hm_bytes bytes)
 {
-    const struct ask *ask = &fed.asks[number];
-    struct node *from = ask->from;
+    const struct request *request = &fed.requests[number];
+    struct node *from = request->from;
     (void)context;
-    if (from->node && from->starts == ask->starts && !is_cut(from, ask->to)) {
-        hm_node_cluster_reply(from->node, fed.world.now, ask->call,
+    if (from->node && from->starts == request->starts && !is_cut(from, request->to)) {
+        hm_node_cluster_reply(from->node, fed.world.now, request->call,
                               bytes.size ? HM_OK : HM_UNREACHABLE, bytes);
         pump(from);
     }
@@ -283,26 +283,27 @@ static void hear_answer(void *context, uint64_t number, struct hm_bytes bytes)
 static void hear_question(void *context, uint64_t number, struct hm_bytes bytes)
 {
     struct node *to = context;
-    if (is_cut(fed.asks[number].from, to)) {
+    if (is_cut(fed.requests[number].from, to)) {
         return;
     }
     if (to->node) {
         hm_node_cluster_request(to->node, fed.world.now, number, bytes);
         pump(to);
     } else {
-        sim_after(&fed.world, link_ms(fed.asks[number].from, to), hear_answer, NULL, number);
+        sim_after(&fed.world, link_ms(fed.requests[number].from, to), hear_answer, NULL, number);
     }
 }
 
 /* Each request uses a new connection, and is sent after two round trips
  * (core/io/federation_client.c). During the fault phase, some requests are lost, delayed or
  * duplicated. */
-static void ask_cluster(struct node *from, const struct hm_io_action *action)
+static void send_cluster_request(struct node *from, const struct hm_io_action *action)
 {
-    size_t number = fed.ask_count;
+    size_t number = fed.request_count;
     bool is_calm = fed.world.now >= fed.until;
     struct node *to = node_at(&action->addr);
-    HM_APPEND(fed.asks, fed.ask_count) = (struct ask){from, to, from->starts, action->number};
+    HM_APPEND(fed.requests, fed.request_count) =
+        (struct request){from, to, from->starts, action->number};
     hm_ms delay = 5 * link_ms(from, to);
     for (int copies = is_calm || !sim_chance(&fed.world, 30) ? 1 : 2 * sim_chance(&fed.world, 500);
          copies; copies--) {
@@ -383,10 +384,10 @@ static void pump(struct node *node)
         } else if (action.kind == HM_IO_ACTION_CLUSTER) {
             node->cluster = action.number;
         } else if (action.kind == HM_IO_ACTION_CLUSTER_REQUEST) {
-            ask_cluster(node, &action);
+            send_cluster_request(node, &action);
         } else if (action.kind == HM_IO_ACTION_REPLY && action.number & HM_NODE_OTHER_CLUSTER) {
             uint64_t number = action.number & ~HM_NODE_OTHER_CLUSTER;
-            sim_after_with(&fed.world, link_ms(node, fed.asks[number].from), hear_answer, NULL,
+            sim_after_with(&fed.world, link_ms(node, fed.requests[number].from), hear_answer, NULL,
                            number, hm_bytes_copy(action.bytes));
         } else if (action.kind == HM_IO_ACTION_REPLY) {
             answer_people(action.bytes);
@@ -394,7 +395,7 @@ static void pump(struct node *node)
             sim_fail(&fed.world, "a node has stopped: %s", hm_status_text(action.status));
         }
     }
-    look(node);
+    observe_node(node);
     hm_ms deadline = hm_node_deadline(node->node);
     if (deadline < node->wake_at) {
         node->wake_at = deadline;
@@ -660,7 +661,7 @@ static bool finish(struct sim_totals *totals, char why[256])
         totals->runs++;
         totals->failed += failed;
         totals->ms += fed.world.now;
-        totals->messages += fed.ask_count;
+        totals->messages += fed.request_count;
         totals->agreed += fed.decisions;
     }
     snprintf(why, 256, "%s", fed.world.why);
@@ -672,7 +673,7 @@ static bool finish(struct sim_totals *totals, char why[256])
         hm_arena_fini(&fed.dcs[i].arena);
         sim_image_fini(&fed.dcs[i].backup);
     }
-    hm_free(fed.asks);
+    hm_free(fed.requests);
     sim_world_fini(&fed.world);
     return !failed;
 }

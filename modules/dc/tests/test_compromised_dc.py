@@ -6,7 +6,7 @@ import socket
 from cluster import main, until
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
 from secure import Secure, done
-from test_compromised_roles import (ASK_DC, LIST, MEMBER, READ, WRITE, Puppet, admit_puppet, answer, cpu_seconds, dc_list, dc_record,
+from test_compromised_roles import (REQUEST_DC, LIST, MEMBER, READ, WRITE, Puppet, admit_puppet, answer, cpu_seconds, dc_list, dc_record,
                                     found_dc, modules, site)
 
 DC_REQUEST, DC_OFFERS = 1, 5
@@ -70,13 +70,13 @@ def test_what_the_federation_key_can_leave():
 
         def send_list(number, *others):
             sites = dc_list(number, site("own", node.port), site("Evil", 9), *[site(other, 9) for other in others])
-            puppet.do(ASK_DC, address, bytes([DC_REQUEST]), b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0")
+            puppet.do(REQUEST_DC, address, bytes([DC_REQUEST]), b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0")
         send_list(2)
         done(node, "dc gip add", "shop.home.arpa", "--service", "web", "--address", "203.0.113.1")
         until("it is answered", lambda: "203.0.113.1" in answer(node, "shop.home.arpa"))
 
         def offer(dc, domains):
-            puppet.do(ASK_DC, address, bytes([DC_OFFERS]), offers(dc, [(domain, "proof") for domain in domains]))
+            puppet.do(REQUEST_DC, address, bytes([DC_OFFERS]), offers(dc, [(domain, "proof") for domain in domains]))
         offer("Evil", ["www.BANK.home.arpa", "www.home.arpa"])
         until("a zone with a GIP has the proof", lambda: "proof" in done(node, "dns list", "home.arpa"))
         assert "proof" not in done(node, "dns list", "bank.home.arpa")

@@ -66,7 +66,7 @@ TEST(test_nodes_with_different_addresses_agree_on_those_of_their_dc)
     run_for(&cluster, 3000);
     message = HM_MSG(role_call, .role = hm_name_of("dc"), .number = HM_DC_ADD, .timeout_ms = 20000,
                      .body = hm_bytes_of_text("- dc-1,10.9.9.9,9610"));
-    tell(&cluster, dc, &message);
+    send_command(&cluster, dc, &message);
     dc_changes = 0;
     run_for(&cluster, 5000);
     assert_in_range(dc_changes, 1, 20);

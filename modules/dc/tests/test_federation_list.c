@@ -49,19 +49,19 @@ TEST(test_two_find_together_again)
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_list left = {.federation = 7, .number = 1003, .by = sites[1].name};
     struct hm_dc_record own = {.name = sites[1].name, .left = &left, .left_count = 1};
-    struct hm_dc_request ask = {.what = HM_DC_PROMISE,
-                                .from = sites[0].name,
-                                .to = sites[1].name,
-                                .list = {7, 1002, sites[0].name, sites, 1}};
+    struct hm_dc_request request = {.what = HM_DC_PROMISE,
+                                    .from = sites[0].name,
+                                    .to = sites[1].name,
+                                    .list = {7, 1002, sites[0].name, sites, 1}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
     /* This list does not include the DC yet. */
-    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_reply(&own, &request.from, &request.list, &arena);
     assert_int_equal(own.state, HM_DC_INVITED);
-    ask.list.number++;
-    ask.list.sites_count++;
-    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena);
+    request.list.number++;
+    request.list.sites_count++;
+    hm_dc_receive_reply(&own, &request.from, &request.list, &arena);
     assert_int_equal(own.state, HM_DC_MEMBER);
 }
 
@@ -73,18 +73,18 @@ TEST(test_a_refusal_removes_nobody)
     struct hm_dc_record own = {.name = sites[1].name,
                                .state = HM_DC_MEMBER,
                                .list = {7, 1002, sites[1].name, sites + 1, 1}};
-    struct hm_dc_request ask = {.what = HM_DC_RELEASE,
-                                .from = sites[0].name,
-                                .to = sites[1].name,
-                                .list = {7, 1004, sites[0].name, sites, 1}};
+    struct hm_dc_request request = {.what = HM_DC_RELEASE,
+                                    .from = sites[0].name,
+                                    .to = sites[1].name,
+                                    .list = {7, 1004, sites[0].name, sites, 1}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_reply(&own, &request.from, &request.list, &arena);
     assert_int_equal(own.state, HM_DC_MEMBER);
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
     own.list = (struct hm_dc_list){7, 2, sites[0].name, sites, 2};
-    hm_dc_receive_reply(&own, &ask.from, &ask.list, &arena);
+    hm_dc_receive_reply(&own, &request.from, &request.list, &arena);
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
@@ -94,19 +94,19 @@ TEST(test_an_invitation_is_withdrawn)
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_list left = {.federation = 7, .number = HM_DC_NO_LIST, .by = sites[1].name};
     struct hm_dc_record own = {.name = sites[1].name, .left = &left, .left_count = 1};
-    struct hm_dc_request ask = {.what = HM_DC_PROMISE,
-                                .from = sites[0].name,
-                                .to = hm_name_of("new"),
-                                .list = {7, 3, sites[0].name, sites, 2}};
+    struct hm_dc_request request = {.what = HM_DC_PROMISE,
+                                    .from = sites[0].name,
+                                    .to = hm_name_of("new"),
+                                    .list = {7, 3, sites[0].name, sites, 2}};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
-    ask.what = HM_DC_RELEASE;
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
+    request.what = HM_DC_RELEASE;
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
     assert_string_equal(own.name.text, "b");
-    ask = (struct hm_dc_request){HM_DC_COMPARE, ask.from, own.name, .list = ask.list};
-    ask.list.number = 1003;
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+    request = (struct hm_dc_request){HM_DC_COMPARE, request.from, own.name, .list = request.list};
+    request.list.number = 1003;
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_STANDALONE);
 }
 
@@ -142,35 +142,35 @@ TEST(test_an_older_change_counts_no_more)
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_record own = {
         .name = sites[1].name, .state = HM_DC_MEMBER, .list = {7, 2, sites[0].name, sites, 2}};
-    struct hm_dc_request ask = {.what = HM_DC_PROMISE,
-                                .from = sites[0].name,
-                                .to = sites[1].name,
-                                .change = 5,
-                                .list = own.list};
+    struct hm_dc_request request = {.what = HM_DC_PROMISE,
+                                    .from = sites[0].name,
+                                    .to = sites[1].name,
+                                    .change = 5,
+                                    .list = own.list};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
-    ask.change = 4;
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_DENIED);
-    ask.what = HM_DC_RELEASE;
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
+    request.change = 4;
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_DENIED);
+    request.what = HM_DC_RELEASE;
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
     assert_true(own.state == HM_DC_REVIEW && own.change == 5);
-    ask.change = 5;
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+    request.change = 5;
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
 
     /* Of two concurrent changes, the same change wins everywhere. */
-    ask.list.by = sites[1].name;
-    hm_dc_receive_reply(&own, &sites[0].name, &ask.list, &arena);
+    request.list.by = sites[1].name;
+    hm_dc_receive_reply(&own, &sites[0].name, &request.list, &arena);
     assert_string_equal(own.list.by.text, "b");
-    ask.list.by = sites[0].name;
-    hm_dc_receive_reply(&own, &sites[0].name, &ask.list, &arena);
+    request.list.by = sites[0].name;
+    hm_dc_receive_reply(&own, &sites[0].name, &request.list, &arena);
     assert_string_equal(own.list.by.text, "b");
 }
 
 /* A leaving DC keeps the list until another DC has received it. Lists that the DC left earlier
  * are not restored. */
-TEST(test_who_leaves_has_told_others)
+TEST(test_a_leaving_dc_notifies_others)
 {
     struct hm_dc_site sites[2] = {{.name = hm_name_of("a")}, {.name = hm_name_of("b")}};
     struct hm_dc_list left = {.federation = 7, .number = 9, .by = sites[1].name};
@@ -203,7 +203,7 @@ TEST(test_lists_do_not_bring_back)
     const struct hm_name gone[] = {sites[0].name, sites[1].name, sites[2].name};
     struct hm_dc_record own = {
         .name = sites[0].name, .state = HM_DC_MEMBER, .list = {1, 2, sites[0].name, sites, 3}};
-    struct hm_dc_request ask = {
+    struct hm_dc_request request = {
         .what = HM_DC_COMPARE, .from = sites[1].name, .to = sites[0].name, .list = own.list};
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, why);
@@ -216,15 +216,15 @@ TEST(test_lists_do_not_bring_back)
     }
     hm_dc_decide(&own, &arena);
     for (uint64_t number = 2; number < 4 * HM_DC_LOST; number += HM_DC_LOST) {
-        ask.list.number = number;
-        assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+        request.list.number = number;
+        assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
         assert_int_equal(own.state, HM_DC_STANDALONE);
     }
-    ask.what = HM_DC_PROMISE;
-    ask.list = (struct hm_dc_list){1, 9, sites[1].name, sites + 1, 2};
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
-    ask.what = HM_DC_COMPARE;
-    ask.list = (struct hm_dc_list){1, 10, sites[1].name, sites, 3};
-    assert_int_equal(hm_dc_receive(&own, &ask, &arena, &why), HM_OK);
+    request.what = HM_DC_PROMISE;
+    request.list = (struct hm_dc_list){1, 9, sites[1].name, sites + 1, 2};
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
+    request.what = HM_DC_COMPARE;
+    request.list = (struct hm_dc_list){1, 10, sites[1].name, sites, 3};
+    assert_int_equal(hm_dc_receive(&own, &request, &arena, &why), HM_OK);
     assert_int_equal(own.state, HM_DC_MEMBER);
 }

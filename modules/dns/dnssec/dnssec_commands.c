@@ -21,22 +21,23 @@
 static int request_keys(struct hm_cli *cli, const struct hm_dnssec_import *wanted,
                         struct hm_dnssec_state *state)
 {
-    HM_LOCAL(hm_buf, ask);
+    HM_LOCAL(hm_buf, request);
     struct hm_cli_reply answer;
-    hm_buf_reserve(&ask, 2 * HM_DNS_NAME_TEXT_BYTES); /* avoid a realloc that copies the secret */
-    if (wanted->ask.wish == HM_DNSSEC_IMPORT) {
-        hm_dnssec_import_write(wanted, &ask);
+    hm_buf_reserve(&request,
+                   2 * HM_DNS_NAME_TEXT_BYTES); /* avoid a realloc that copies the secret */
+    if (wanted->request.wish == HM_DNSSEC_IMPORT) {
+        hm_dnssec_import_write(wanted, &request);
     } else {
-        hm_dnssec_request_write(&wanted->ask, &ask);
+        hm_dnssec_request_write(&wanted->request, &request);
     }
-    uint32_t wait_ms = wanted->ask.wish == HM_DNSSEC_REPORT ? 0 : hm_cli_timeout_ms(cli);
-    int code = hm_cli_request(cli, HM_DNSSEC_REQUEST, ask.data, ask.size, wait_ms, &answer);
-    sodium_memzero(ask.data, ask.size);
+    uint32_t wait_ms = wanted->request.wish == HM_DNSSEC_REPORT ? 0 : hm_cli_timeout_ms(cli);
+    int code = hm_cli_request(cli, HM_DNSSEC_REQUEST, request.data, request.size, wait_ms, &answer);
+    sodium_memzero(request.data, request.size);
     if (code == EXIT_OK &&
         !hm_dnssec_state_read((struct hm_bytes){answer.body, answer.size}, state)) {
         code = hm_cli_error(cli, HM_BAD_BYTES,
                             "invalid response from the DNS node: expected the DNSSEC key state");
-    } else if (code == EXIT_OK && wanted->ask.wish == HM_DNSSEC_REPORT && *answer.reason &&
+    } else if (code == EXIT_OK && wanted->request.wish == HM_DNSSEC_REPORT && *answer.reason &&
                !hm_cli_option(cli, KEY_LOST)) {
         code = hm_cli_error(cli, HM_CONFLICT, "%s", answer.reason);
     }
@@ -46,10 +47,10 @@ static int request_keys(struct hm_cli *cli, const struct hm_dnssec_import *wante
 static int request_zone_keys(struct hm_cli *cli, const char *zone, enum hm_dnssec_wish wish,
                              struct hm_dnssec_state *state)
 {
-    return request_keys(
-        cli,
-        &(struct hm_dnssec_import){.ask = {.zone = hm_bytes_of_text(zone), .wish = (uint8_t)wish}},
-        state);
+    return request_keys(cli,
+                        &(struct hm_dnssec_import){
+                            .request = {.zone = hm_bytes_of_text(zone), .wish = (uint8_t)wish}},
+                        state);
 }
 
 /* Makes the data of the DS record for the active key. */
@@ -101,8 +102,8 @@ static int run_ds(struct hm_cli *cli)
     }
     int code =
         request_keys(cli,
-                     &(struct hm_dnssec_import){.ask = {.zone = hm_bytes_of_text(zone),
-                                                        .reverse = hm_bytes_of_text(reverse)}},
+                     &(struct hm_dnssec_import){.request = {.zone = hm_bytes_of_text(zone),
+                                                            .reverse = hm_bytes_of_text(reverse)}},
                      &state);
     if (code == EXIT_OK) {
         open_json(cli, zone, &state);
@@ -228,14 +229,14 @@ static int import_key(struct hm_cli *cli, const char *zone, struct hm_dnssec_sta
 {
     uint8_t secret[HM_DNSSEC_SECRET_BYTES_MAX];
     int code = EXIT_FAILED;
-    struct hm_dnssec_import ask = {
-        .ask = {.zone = hm_bytes_of_text(zone), .wish = HM_DNSSEC_IMPORT}};
-    ask.secret = (struct hm_bytes){
+    struct hm_dnssec_import request = {
+        .request = {.zone = hm_bytes_of_text(zone), .wish = HM_DNSSEC_IMPORT}};
+    request.secret = (struct hm_bytes){
         secret, hm_dns_command_signing_key(cli, hm_cli_option(cli, KEY_FILE), secret, &code)};
-    if (ask.secret.size &&
+    if (request.secret.size &&
         hm_cli_confirm(cli, "The imported key replaces the zone's current key immediately. DNSSEC "
                             "validation will fail on resolvers that trust only the current key.")) {
-        code = request_keys(cli, &ask, state);
+        code = request_keys(cli, &request, state);
     }
     sodium_memzero(secret, sizeof secret);
     return code;

@@ -36,7 +36,7 @@ void hm_dns_dnssec_option(const struct hm_conf_node *zone, struct hm_buf *value,
     const char *algorithm = hm_conf_text(dnssec, "algorithm");
     hm_buf_append_text(value, algorithm);
     if (hm_dnssec_algorithm_find(hm_bytes_of_text(algorithm)) == HM_DNSSEC_ECDSAP256SHA256 &&
-        !hm_p256_is_there()) {
+        !hm_p256_is_available()) {
         hm_conf_error(errors, &hm_conf_get(dnssec, "algorithm")->origin,
                       "algorithm: %s requires " HM_P256_LIBRARY
                       ": install the Debian package libgnutls30 on all DNS nodes",

@@ -22,8 +22,8 @@
 #define OPTION_BYTES_MAX 64u
 /* Interval between checks for due key steps; bounded, because the system clock may be changed
  * meanwhile. */
-#define LOOK_MS  5000u
-#define CLOCK_MS 100u /* interval between checks during a clock comparison */
+#define CHECK_INTERVAL_MS 5000u
+#define CLOCK_MS          100u /* interval between checks during a clock comparison */
 
 struct hm_dns_signing_keys {
     struct hm_dnssec_signer *signers; /* one signer per configured zone */
@@ -32,7 +32,7 @@ struct hm_dns_signing_keys {
     struct hm_dnssec_state writes; /* the state that is being written */
     struct hm_buf new_key;         /* log fields for the key being committed, if any */
     uint64_t token;                /* token of the request that caused the write; 0: none */
-    hm_ms look_at;          /* next time to check for due steps; HM_NEVER: no zone is signed */
+    hm_ms next_check_at;    /* next time to check for due steps; HM_NEVER: no zone is signed */
     hm_ms request_deadline; /* deadline of the waiting command; 0 if none */
 };
 
@@ -108,7 +108,7 @@ static struct wish find_wish(const struct hm_dns *dns, const char *zone)
 
 static bool lacks_library(enum hm_dnssec_algorithm algorithm)
 {
-    return algorithm == HM_DNSSEC_ECDSAP256SHA256 && !hm_p256_is_there();
+    return algorithm == HM_DNSSEC_ECDSAP256SHA256 && !hm_p256_is_available();
 }
 
 /* Reads the state of a zone's keys. Returns HM_NOT_FOUND if there are no keys yet, or
@@ -163,7 +163,7 @@ static void configure_signers(struct hm_dns *dns, struct hm_dns_zone_config *con
     struct hm_dns_signing_keys *signing = dns->signing_keys;
     wipe_signers(signing);
     signing->signer_count = dns->zones.count;
-    signing->look_at = HM_NEVER;
+    signing->next_check_at = HM_NEVER;
     signing->signers = hm_alloc(dns->zones.count, sizeof *signing->signers);
     for (size_t i = 0; i < dns->zones.count; i++) {
         struct hm_dnssec_state state;
@@ -171,7 +171,7 @@ static void configure_signers(struct hm_dns *dns, struct hm_dns_zone_config *con
         if (!is_wanted(dns, zone)) {
             continue;
         }
-        signing->look_at = 0;
+        signing->next_check_at = 0;
         enum hm_status status = find_state(dns, zone, &state);
         if (status == HM_OK && read_signer(dns, zone, &state, &signing->signers[i])) {
             configs[i].signer = &signing->signers[i];
@@ -411,7 +411,7 @@ static void write_due(struct hm_dns *dns, const char *zone)
 static void write_what_is_due(struct hm_dns *dns, hm_ms now)
 {
     bool agrees = hm_clock_compare(&dns->clock, dns->ctx) == HM_CLOCK_AGREES;
-    dns->signing_keys->look_at = now + (dns->clock.ask ? CLOCK_MS : LOOK_MS);
+    dns->signing_keys->next_check_at = now + (dns->clock.request_id ? CLOCK_MS : CHECK_INTERVAL_MS);
     for (size_t i = 0; i < dns->zones.count && agrees && !dns->signing_keys->write; i++) {
         write_due(dns, dns->zones.items[i].name);
     }
@@ -422,7 +422,7 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
 
 static hm_ms signing_deadline(const struct hm_dns *dns)
 {
-    return !dns->complete || dns->signing_keys->write ? HM_NEVER : dns->signing_keys->look_at;
+    return !dns->complete || dns->signing_keys->write ? HM_NEVER : dns->signing_keys->next_check_at;
 }
 
 /* Replies with the state of a zone's keys. */
@@ -449,7 +449,7 @@ static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply
     }
     hm_buf_clear(&signing->new_key);
     /* The record of the last step may not have arrived yet. */
-    signing->look_at = hm_module_now(dns->ctx) + HM_DNS_WRITE_AGAIN_MS;
+    signing->next_check_at = hm_module_now(dns->ctx) + HM_DNS_WRITE_AGAIN_MS;
     if (signing->token) {
         struct hm_reply reported = *answer;
         if (answer->status == HM_NO_QUORUM) {
@@ -475,8 +475,8 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
     bool is_option =
         hm_name_is(&note->scope, HM_DNS_SCOPE_OPTIONS) &&
         (hm_text_is(tail, HM_DNS_OPTION_DNSSEC) || hm_text_is(tail, HM_DNS_OPTION_SIGNING));
-    if (is_option ||
-        (hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) && dns->signing_keys->look_at != HM_NEVER)) {
+    if (is_option || (hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) &&
+                      dns->signing_keys->next_check_at != HM_NEVER)) {
         hm_dns_catalog_sync_zones(dns, true);
     }
 }
@@ -555,7 +555,7 @@ static const char *start_step(struct hm_dns *dns, const char *zone,
                               const struct hm_dnssec_import *requested,
                               struct hm_dnssec_state *state)
 {
-    unsigned wish = requested->ask.wish;
+    unsigned wish = requested->request.wish;
     if (dns->signing_keys->write) {
         return "another key change is in progress: try again";
     }
@@ -577,10 +577,11 @@ static const char *start_step(struct hm_dns *dns, const char *zone,
                "zone, wait two days, then run this command with --lost";
     }
     if (hm_clock_compare(&dns->clock, dns->ctx) != HM_CLOCK_AGREES) {
-        return dns->clock.ask ? "this DNS node is still comparing its clock with other nodes: try "
-                                "again in a few seconds"
-                              : "this DNS node's clock differs from the clocks of other nodes. "
-                                "Correct the clock, or run this command on another DNS node";
+        return dns->clock.request_id
+                   ? "this DNS node is still comparing its clock with other nodes: try "
+                     "again in a few seconds"
+                   : "this DNS node's clock differs from the clocks of other nodes. "
+                     "Correct the clock, or run this command on another DNS node";
     }
     if (wish == HM_DNSSEC_IMPORT) {
         return import_key(dns, zone, requested->secret, state);
@@ -613,7 +614,7 @@ static void answer_request(struct hm_dns *dns, const struct hm_role_request *req
                            const char *zone, const struct hm_dnssec_import *requested,
                            struct hm_dnssec_state *state)
 {
-    if (requested->ask.wish == HM_DNSSEC_REPORT) {
+    if (requested->request.wish == HM_DNSSEC_REPORT) {
         reply_with_state(
             dns, request->token, state,
             &(struct hm_reply){.reason = hm_bytes_of_text(find_doubt(dns, zone, state))});
@@ -668,15 +669,15 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     if (request->number != HM_DNSSEC_REQUEST || !dns->complete) {
         return false;
     }
-    if (!(hm_dnssec_request_read(request->body, NULL, &requested.ask) ||
+    if (!(hm_dnssec_request_read(request->body, NULL, &requested.request) ||
           hm_dnssec_import_read(request->body, NULL, &requested)) ||
-        requested.ask.wish >= HM_DNSSEC_WISHES) {
+        requested.request.wish >= HM_DNSSEC_WISHES) {
         hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
-    const char *zone = hm_dns_text(&arena, requested.ask.zone);
+    const char *zone = hm_dns_text(&arena, requested.request.zone);
     const char *missing =
-        find_requested(dns, zone, hm_dns_text(&arena, requested.ask.reverse), &state);
+        find_requested(dns, zone, hm_dns_text(&arena, requested.request.reverse), &state);
     if (missing) {
         hm_dns_reply(dns, request->token, HM_NOT_FOUND, "%s", missing);
     } else {

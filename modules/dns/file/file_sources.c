@@ -20,7 +20,7 @@
 #define BLOCKS_MAX              200u
 #define HM_DNS_BLOCKS_BYTES_MAX (4u << 20)
 
-#define LOOK_AGAIN_MS 1000u
+#define RECHECK_MS    1000u
 #define BYTES_A_WRITE (512u << 10)
 /* Buffer size for a message that contains a zone name. */
 #define DIFFERENCE_BYTES (HM_DNS_NAME_TEXT_BYTES + 160)
@@ -54,7 +54,7 @@ struct hm_dns_file_sources {
     struct hm_index by_zone; /* index into `items` */
     hm_ms read_at;           /* time to read the next file, or HM_NEVER */
     uint64_t write;          /* the pending write; 0: none */
-    hm_ms look_at;
+    hm_ms next_check_at;
     size_t next; /* index of the next file to check */
 };
 
@@ -343,8 +343,8 @@ static void note_new_zone(const struct source *source, struct hm_dns_configured_
 
 /* Decides whether to commit the file. As for other settings, the first node commits them for a new
  * zone, and later a reload commits changes. */
-static void look_at(struct hm_dns *dns, struct source *source, struct hm_dns_configured_zone *zone,
-                    struct plan *plan)
+static void check_source(struct hm_dns *dns, struct source *source,
+                         struct hm_dns_configured_zone *zone, struct plan *plan)
 {
     HM_LOCAL(hm_buf, value);
     struct hm_bytes committed = {0};
@@ -379,7 +379,7 @@ static void write_due_files(struct hm_dns *dns, hm_ms now)
     while (sources->next < sources->count && !plan.is_full) {
         size_t i = sources->next;
         if (!sources->items[i].is_unread) {
-            look_at(dns, &sources->items[i], &dns->zones.items[i], &plan);
+            check_source(dns, &sources->items[i], &dns->zones.items[i], &plan);
         }
         sources->next += !plan.is_full;
     }
@@ -389,7 +389,7 @@ static void write_due_files(struct hm_dns *dns, hm_ms now)
     hm_arena_fini(&plan.arena);
     if (!plan.is_full) {
         sources->next = 0;
-        sources->look_at = are_agreed(sources) ? HM_NEVER : now + LOOK_AGAIN_MS;
+        sources->next_check_at = are_agreed(sources) ? HM_NEVER : now + RECHECK_MS;
     }
 }
 
@@ -452,7 +452,7 @@ static void read_next(struct hm_dns *dns, hm_ms now)
         report_outside(dns, source);
         source->commits =
             !source->broken && source->was_known && (source->commits || has_changed(source));
-        sources->look_at = 0;
+        sources->next_check_at = 0;
     }
 }
 
@@ -497,7 +497,7 @@ static void commit_zone(struct hm_dns *dns, const char *zone)
     struct source *source = find_source(sources, zone);
     if (source) {
         source->commits = true;
-        sources->look_at = 0;
+        sources->next_check_at = 0;
     }
 }
 
@@ -512,7 +512,7 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
     if (hm_dns_is_about(note, HM_DNS_SCOPE_FILES) || hm_dns_is_about(note, HM_DNS_SCOPE_ZONES) ||
         hm_dns_is_about(note, HM_DNS_SCOPE_OPTIONS)) {
-        dns->file_sources->look_at = 0;
+        dns->file_sources->next_check_at = 0;
     }
 }
 
@@ -538,11 +538,11 @@ static void go_on(struct hm_dns *dns, hm_ms now)
     }
 }
 
-static hm_ms look_deadline(const struct hm_dns *dns)
+static hm_ms check_deadline(const struct hm_dns *dns)
 {
     const struct hm_dns_file_sources *sources = dns->file_sources;
-    hm_ms look_at = dns->complete && !sources->write ? sources->look_at : HM_NEVER;
-    return hm_min(look_at, sources->read_at);
+    hm_ms next_check_at = dns->complete && !sources->write ? sources->next_check_at : HM_NEVER;
+    return hm_min(next_check_at, sources->read_at);
 }
 
 static void report_status(struct hm_dns *dns)
@@ -578,7 +578,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_file_sources = {
     .changed = on_change,
     .written = on_written,
     .tick = go_on,
-    .deadline = look_deadline,
+    .deadline = check_deadline,
     .commit_zone = commit_zone,
     .is_uncommitted = is_uncommitted,
     .status = report_status,

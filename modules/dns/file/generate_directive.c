@@ -74,22 +74,22 @@ static void put_nibbles(uint32_t number, unsigned width, struct hm_buf *out)
 
 static void put_number(uint32_t number, const struct form *form, struct hm_buf *out)
 {
-    long long shown = number + form->offset;
+    long long value = number + form->offset;
     int width = (int)form->width;
     switch (form->base) {
     case 'o':
-        hm_buf_printf(out, "%0*o", width, (unsigned)shown);
+        hm_buf_printf(out, "%0*o", width, (unsigned)value);
         break;
     case 'x':
     case 'X':
-        hm_buf_printf(out, "%0*x", width, (unsigned)shown);
+        hm_buf_printf(out, "%0*x", width, (unsigned)value);
         break;
     case 'n':
     case 'N':
-        put_nibbles((uint32_t)shown, form->width, out);
+        put_nibbles((uint32_t)value, form->width, out);
         break;
     default:
-        hm_buf_printf(out, "%0*lld", width, shown);
+        hm_buf_printf(out, "%0*lld", width, value);
         break;
     }
 }

@@ -63,12 +63,12 @@ static int fetch_zone(struct hm_cli *cli, const struct hm_dns_name *name, struct
     unsigned tries = 0;
     zone->more = true;
     while (code == EXIT_OK && zone->more) {
-        HM_LOCAL(hm_buf, ask);
+        HM_LOCAL(hm_buf, request);
         struct hm_cli_reply answer;
         tries += zone->last.size == 0;
-        hm_wire_put_bytes(&ask, hm_dns_name_bytes(name));
-        hm_wire_put_bytes(&ask, hm_buf_view(&zone->last));
-        code = hm_cli_request(cli, HM_DNS_REQUEST_EXPORT, ask.data, ask.size, 0, &answer);
+        hm_wire_put_bytes(&request, hm_dns_name_bytes(name));
+        hm_wire_put_bytes(&request, hm_buf_view(&zone->last));
+        code = hm_cli_request(cli, HM_DNS_REQUEST_EXPORT, request.data, request.size, 0, &answer);
         if (code == EXIT_OK && !add_page(zone, (struct hm_bytes){answer.body, answer.size})) {
             code = hm_cli_error(cli, HM_BAD_BYTES,
                                 "invalid response from the DNS node: expected zone data");

@@ -49,13 +49,13 @@ static void collect_name(void *context, const struct hm_dns_list_name *name)
 
 /* Merges the existing records of a name with the imported records. Returns false if they
  * conflict. */
-static bool merge_records(const struct hm_dns_list_name *there, const struct hm_dns_list_name *more,
-                          struct hm_buf *out)
+static bool merge_records(const struct hm_dns_list_name *existing,
+                          const struct hm_dns_list_name *more, struct hm_buf *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_static own;
     struct hm_dns_static added;
-    bool sound = hm_dns_static_read(there->records, &arena, &own) &&
+    bool sound = hm_dns_static_read(existing->records, &arena, &own) &&
                  hm_dns_static_read(more->records, &arena, &added);
     for (uint32_t i = 0; sound && i < added.count; i++) {
         const struct hm_dns_static_set *set = &added.sets[i];
@@ -78,15 +78,15 @@ static void count_changes(struct import *import, struct hm_bytes name, struct hm
     import->name_count++;
 }
 
-/* Adds the change for an imported name. `there` has its existing records, or is NULL. Returns
+/* Adds the change for an imported name. `existing` has its existing records, or is NULL. Returns
  * false on a conflict. */
-static bool change_name(struct import *import, const struct hm_dns_list_name *there,
+static bool change_name(struct import *import, const struct hm_dns_list_name *existing,
                         const struct hm_dns_list_name *name)
 {
     HM_LOCAL(hm_buf, merged);
     struct hm_bytes records = name->records;
-    if (there && !hm_cli_option(import->batch.cli, REPLACE)) {
-        if (!merge_records(there, name, &merged)) {
+    if (existing && !hm_cli_option(import->batch.cli, REPLACE)) {
+        if (!merge_records(existing, name, &merged)) {
             fprintf(stderr,
                     "%.*s has existing records that conflict with the imported records, such as a "
                     "CNAME\n",
@@ -95,44 +95,45 @@ static bool change_name(struct import *import, const struct hm_dns_list_name *th
         }
         records = hm_buf_view(&merged);
     }
-    if (there && hm_bytes_equal(records, there->records)) {
-        records = there->records;
+    if (existing && hm_bytes_equal(records, existing->records)) {
+        records = existing->records;
         import->unchanged++;
     } else {
         records = hm_arena_copy(&import->batch.arena, records);
-        hm_dns_name_list_add(&import->changes, name->name, there ? there->index : 0, records);
+        hm_dns_name_list_add(&import->changes, name->name, existing ? existing->index : 0, records);
     }
     count_changes(import, name->name, records);
     return true;
 }
 
-static void leave_name(struct import *import, const struct hm_dns_list_name *there)
+static void leave_name(struct import *import, const struct hm_dns_list_name *existing)
 {
     if (hm_cli_option(import->batch.cli, REPLACE)) {
-        hm_dns_name_list_add(&import->removals, there->name, there->index, (struct hm_bytes){0});
+        hm_dns_name_list_add(&import->removals, existing->name, existing->index,
+                             (struct hm_bytes){0});
     } else {
-        count_changes(import, there->name, there->records);
+        count_changes(import, existing->name, existing->records);
     }
 }
 
 /* Compares the existing names with the imported names. Both lists are sorted. */
 static int find_changes(struct import *import)
 {
-    const struct hm_dns_name_list *there = &import->batch.existing;
+    const struct hm_dns_name_list *existing = &import->batch.existing;
     const struct hm_dns_content *content = &import->content;
     size_t old = 0;
     size_t new = 0;
     size_t wrong = 0;
-    while (old < there->count || new < content->name_count) {
-        int order = old == there->count ? 1
+    while (old < existing->count || new < content->name_count) {
+        int order = old == existing->count ? 1
                     : new == content->name_count
                         ? -1
-                        : hm_bytes_compare(there->items[old].name, content->names[new].name);
+                        : hm_bytes_compare(existing->items[old].name, content->names[new].name);
         if (order < 0) {
-            leave_name(import, &there->items[old]);
+            leave_name(import, &existing->items[old]);
         } else {
-            wrong +=
-                !change_name(import, order == 0 ? &there->items[old] : NULL, &content->names[new]);
+            wrong += !change_name(import, order == 0 ? &existing->items[old] : NULL,
+                                  &content->names[new]);
         }
         old += order <= 0;
         new += order >= 0;

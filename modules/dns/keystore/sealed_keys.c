@@ -159,9 +159,9 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
     hm_shared_secret_change(&dns->sealed_keys->secret, note);
 }
 
-static void look_for_secret(struct hm_dns *dns, hm_ms now)
+static void tick_secret(struct hm_dns *dns, hm_ms now)
 {
-    if (hm_shared_secret_look(&dns->sealed_keys->secret, dns->ctx, dns->complete, now)) {
+    if (hm_shared_secret_tick(&dns->sealed_keys->secret, dns->ctx, dns->complete, now)) {
         HM_DNS_CALL_SUBSYSTEMS(changed, dns,
                                &(struct hm_change_note){.kind = HM_CHANGE_RECORD,
                                                         .scope = hm_name_of(HM_DNS_SCOPE_KEYS)})
@@ -173,9 +173,9 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     return hm_shared_secret_on_request(&dns->sealed_keys->secret, dns->ctx, request);
 }
 
-static bool on_reply(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply)
+static bool on_reply(struct hm_dns *dns, uint64_t request_id, const struct hm_reply *reply)
 {
-    return hm_shared_secret_answered(&dns->sealed_keys->secret, dns->ctx, ask, reply);
+    return hm_shared_secret_answered(&dns->sealed_keys->secret, dns->ctx, request_id, reply);
 }
 
 static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *)
@@ -185,7 +185,7 @@ static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply
 
 static hm_ms keys_deadline(const struct hm_dns *dns)
 {
-    return dns->sealed_keys->secret.look_at;
+    return dns->sealed_keys->secret.next_check_at;
 }
 
 static void report_status(struct hm_dns *dns)
@@ -226,7 +226,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_sealed_keys = {
     .requested = handle_request,
     .written = on_written,
     .answered = on_reply,
-    .tick = look_for_secret,
+    .tick = tick_secret,
     .deadline = keys_deadline,
     .status = report_status,
     .fini = end_keys,

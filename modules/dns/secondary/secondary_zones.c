@@ -545,7 +545,7 @@ static void expire_zone(struct hm_dns *dns, struct zone *zone)
     serve_zone(dns, zone);
 }
 
-static void look_at_zones(struct hm_dns *dns, hm_ms now)
+static void check_zones(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     HM_EACH(secondary->zones, secondary->count, zone) {
@@ -645,13 +645,13 @@ static bool handle_notification(struct hm_dns_notified *notified, const struct h
 
 static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_dns_zone_operation ask;
+    struct hm_dns_zone_operation operation;
     if (request->number != HM_DNS_REQUEST_TRANSFER ||
-        !hm_dns_zone_operation_read(request->body, NULL, &ask)) {
+        !hm_dns_zone_operation_read(request->body, NULL, &operation)) {
         return false;
     }
     HM_LOCAL(hm_arena, arena);
-    struct zone *zone = find_zone(dns, hm_dns_text(&arena, ask.zone));
+    struct zone *zone = find_zone(dns, hm_dns_text(&arena, operation.zone));
 
     hm_dns_notify_peers(dns, request);
     if (!zone || zone->token) {
@@ -847,7 +847,7 @@ const struct hm_dns_subsystem hm_dns_subsystem_secondary_zones = {
     .start = start_secondary,
     .changed = on_change,
     .requested = handle_request,
-    .tick = look_at_zones,
+    .tick = check_zones,
     .deadline = zones_deadline,
     .configure_zones = configure_zones,
     .metrics = report_metrics,

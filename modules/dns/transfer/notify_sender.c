@@ -311,17 +311,17 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 
 static bool handle_request(struct hm_dns *dns, const struct hm_role_request *request)
 {
-    struct hm_dns_zone_operation ask;
+    struct hm_dns_zone_operation operation;
     HM_LOCAL(hm_buf, text);
     size_t count = 0;
     if (request->number != HM_DNS_REQUEST_NOTIFY ||
-        !hm_dns_zone_operation_read(request->body, NULL, &ask)) {
+        !hm_dns_zone_operation_read(request->body, NULL, &operation)) {
         return false;
     }
     for (size_t i = 0; i < dns->notify_sender->count; i++) {
         struct target *target = dns->notify_sender->targets[i];
         struct hm_bytes zone = hm_bytes_of_text(hm_dns_transfers_zone(dns, &target->apex));
-        if (hm_bytes_equal(zone, ask.zone) && is_notified(dns, target)) {
+        if (hm_bytes_equal(zone, operation.zone) && is_notified(dns, target)) {
             target->tries = 0;
             target->again = false;
             target->at = hm_module_now(dns->ctx);

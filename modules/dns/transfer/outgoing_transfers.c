@@ -87,7 +87,7 @@ struct hm_dns_outgoing_transfers {
     size_t refused_count;
     size_t logged_count; /* entries already logged; logged_count <= refused_count */
     uint64_t counts[RESULTS];
-    hm_ms look_at; /* next check for refusals and for secondaries with a higher serial */
+    hm_ms next_check_at; /* next check for refusals and for secondaries with a higher serial */
 };
 
 /* ---- transfer history ---- */
@@ -549,7 +549,7 @@ static void warn_of_serials(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
     uint32_t own;
-    transfers->look_at = now + AHEAD_CHECK_MS;
+    transfers->next_check_at = now + AHEAD_CHECK_MS;
     HM_SCOPED_LOCK(&transfers->lock);
     HM_EACH(transfers->taken, transfers->taken_count, taken) {
         if (taken->warned || !is_secondary(transfers, taken) || !is_ahead(dns, taken, &own)) {
@@ -586,7 +586,7 @@ static void tick_transfers(struct hm_dns *dns, hm_ms now)
 static hm_ms transfers_deadline(const struct hm_dns *dns)
 {
     const struct hm_dns_outgoing_transfers *transfers = dns->outgoing_transfers;
-    return transfers->is_watched ? transfers->look_at : HM_NEVER;
+    return transfers->is_watched ? transfers->next_check_at : HM_NEVER;
 }
 
 static void report_transfers(struct hm_dns *dns, json_t *states)

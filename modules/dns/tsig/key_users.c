@@ -65,7 +65,7 @@ static bool is_missing(const struct hm_dns *dns, const struct hm_dns_key_user *u
     return !hm_dns_keys_find(dns, HM_DNS_KEY_KIND_TSIG, hm_bytes_of_text(user->key));
 }
 
-struct look {
+struct key_scan {
     struct hm_dns *dns;
     struct hm_buf found;
 };
@@ -73,16 +73,16 @@ struct look {
 /* Logs a missing key, unless it was logged before. */
 static void note_missing(void *context, const struct hm_dns_key_user *user)
 {
-    struct look *look = context;
-    struct hm_buf *reported = &look->dns->key_users->reported;
-    size_t start = look->found.size;
-    if (!is_missing(look->dns, user)) {
+    struct key_scan *key_scan = context;
+    struct hm_buf *reported = &key_scan->dns->key_users->reported;
+    size_t start = key_scan->found.size;
+    if (!is_missing(key_scan->dns, user)) {
         return;
     }
-    hm_buf_printf(&look->found, "%.*s %s %s\n", HM_TEXT(user->zone), user->setting, user->key);
-    if (!reported->size || !memmem(reported->data, reported->size, look->found.data + start,
-                                   look->found.size - start)) {
-        hm_module_log(look->dns->ctx, HM_LOG_WARN, "key missing",
+    hm_buf_printf(&key_scan->found, "%.*s %s %s\n", HM_TEXT(user->zone), user->setting, user->key);
+    if (!reported->size || !memmem(reported->data, reported->size, key_scan->found.data + start,
+                                   key_scan->found.size - start)) {
+        hm_module_log(key_scan->dns->ctx, HM_LOG_WARN, "key missing",
                       "zone=%.*s setting=%s key=%s reason=\"messages signed with this key are "
                       "refused until you run hivemind dns key add %s\"",
                       HM_TEXT(user->zone), user->setting, user->key, user->key);
@@ -91,15 +91,15 @@ static void note_missing(void *context, const struct hm_dns_key_user *user)
 
 static void on_change(struct hm_dns *dns, const struct hm_change_note *note)
 {
-    struct look look = {.dns = dns};
+    struct key_scan key_scan = {.dns = dns};
     if (!dns->complete ||
         (note->kind != HM_CHANGE_ALL && !hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) &&
          !hm_name_is(&note->scope, HM_DNS_SCOPE_OPTIONS))) {
         return;
     }
-    hm_dns_key_users(hm_module_records(dns->ctx), note_missing, &look);
+    hm_dns_key_users(hm_module_records(dns->ctx), note_missing, &key_scan);
     hm_buf_fini(&dns->key_users->reported);
-    dns->key_users->reported = look.found;
+    dns->key_users->reported = key_scan.found;
 }
 
 static void report_missing(void *context, const struct hm_dns_key_user *user)
@@ -120,7 +120,7 @@ static void report_status(struct hm_dns *dns)
     }
 }
 
-static void end_look(struct hm_dns *dns)
+static void free_state(struct hm_dns *dns)
 {
     hm_buf_fini(&dns->key_users->reported);
 }
@@ -129,5 +129,5 @@ const struct hm_dns_subsystem hm_dns_subsystem_key_users = {
     .keeps = HM_DNS_STATE(key_users),
     .changed = on_change,
     .status = report_status,
-    .fini = end_look,
+    .fini = free_state,
 };

@@ -76,7 +76,7 @@ struct hm_dns_updates {
     uint64_t write;
     uint64_t index;
     hm_ms until; /* deadline for leaving `state` */
-    hm_ms look_at;
+    hm_ms next_check_at;
     bool posted;
     uint64_t counts[HM_DNS_NOTZONE + 1];
 };
@@ -115,7 +115,7 @@ static void free_update(struct update *update)
 
 /* ---- in the answering threads ---- */
 
-static void look_at_updates(struct hm_module_ctx *ctx, void *argument);
+static void on_updates_posted(struct hm_module_ctx *ctx, void *argument);
 
 /* Posts an update to the node's thread. Returns false if too many are waiting. */
 static bool post_update(struct hm_dns_updates *updates, struct update *update)
@@ -131,7 +131,7 @@ static bool post_update(struct hm_dns_updates *updates, struct update *update)
     }
     pthread_mutex_unlock(&updates->lock);
     if (is_first) {
-        bool posted = hm_module_post(updates->ctx, look_at_updates, NULL);
+        bool posted = hm_module_post(updates->ctx, on_updates_posted, NULL);
         HM_ASSERT(posted); /* always possible, because a node without a thread has no sockets */
     }
     return has_room;
@@ -315,7 +315,7 @@ static enum hm_dns_update_result evaluate_update(struct hm_dns *dns, struct upda
                !hm_dns_signatures_have_room(&updates->signatures, &update->tsig)) {
         result = HM_DNS_UPDATE_LATER;
     } else if (*rcode == HM_DNS_NOERROR && zone->is_busy) {
-        updates->look_at = hm_module_now(dns->ctx) + BUSY_MS;
+        updates->next_check_at = hm_module_now(dns->ctx) + BUSY_MS;
         result = HM_DNS_UPDATE_LATER;
     } else if (*rcode == HM_DNS_NOERROR && !zone->settings.image) {
         *rcode = HM_DNS_SERVFAIL;
@@ -409,17 +409,17 @@ static void end_write(struct hm_dns *dns, bool is_written)
     }
 }
 
-static void look_at_write(struct hm_dns *dns, hm_ms now)
+static void check_pending_write(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_updates *updates = dns->updates;
     bool is_late = now >= updates->until;
-    updates->look_at = hm_min(updates->look_at, updates->until);
+    updates->next_check_at = hm_min(updates->next_check_at, updates->until);
     if (updates->state == STATE_COMMITTED) {
         if (is_late || (hm_module_index(dns->ctx) >= updates->index &&
                         hm_dns_catalog_sync_serves(dns) && hm_dns_committed_shows(dns))) {
             end_write(dns, true);
         } else if (hm_module_index(dns->ctx) >= updates->index) {
-            updates->look_at = now + 1;
+            updates->next_check_at = now + 1;
         }
         return;
     }
@@ -428,7 +428,7 @@ static void look_at_write(struct hm_dns *dns, hm_ms now)
     case HM_DNS_UPDATE_WRITTEN:
         updates->state = STATE_COMMITTED;
         updates->index = 0;
-        updates->look_at = now;
+        updates->next_check_at = now;
         break;
     case HM_DNS_UPDATE_CONFLICT:
         try_again(updates);
@@ -444,16 +444,16 @@ static void look_at_write(struct hm_dns *dns, hm_ms now)
 static void go_on(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_updates *updates = dns->updates;
-    updates->look_at = HM_NEVER;
+    updates->next_check_at = HM_NEVER;
     drain_inbox(dns, now);
     if (updates->state == STATE_COMMITTED || updates->state == STATE_DECIDED) {
-        look_at_write(dns, now);
+        check_pending_write(dns, now);
     }
     write_waiting(dns, now);
 }
 
 /* Runs in the node's thread, after a post. */
-static void look_at_updates(struct hm_module_ctx *ctx, void *)
+static void on_updates_posted(struct hm_module_ctx *ctx, void *)
 {
     if (ctx) {
         struct hm_dns *dns = hm_module_state(ctx);
@@ -470,7 +470,7 @@ static void init_updates(struct hm_dns *dns)
     dns->updater = &dns->updates->updater;
     dns->updater->deliver = accept_update;
     dns->updates->ctx = dns->ctx;
-    dns->updates->look_at = HM_NEVER;
+    dns->updates->next_check_at = HM_NEVER;
     pthread_mutex_init(&dns->updates->lock, NULL);
 }
 
@@ -481,7 +481,7 @@ static void on_change(struct hm_dns *dns, const struct hm_change_note *)
     struct hm_dns_updates *updates = dns->updates;
     bool waits = updates->state == STATE_COMMITTED || updates->state == STATE_DECIDED;
     if (waits && !updates->posted) {
-        updates->posted = hm_module_post(dns->ctx, look_at_updates, NULL);
+        updates->posted = hm_module_post(dns->ctx, on_updates_posted, NULL);
     }
 }
 
@@ -510,7 +510,7 @@ static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply
 
 static hm_ms updates_deadline(const struct hm_dns *dns)
 {
-    return dns->updates->look_at;
+    return dns->updates->next_check_at;
 }
 
 /* Zones with grants need an image, because updates are checked with the current records. */

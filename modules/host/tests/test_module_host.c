@@ -291,7 +291,7 @@ TEST(an_address_of_its_own_makes_another_instance)
     struct hm_module_ctx again;
     struct hm_buf error = {0};
     start(&ctx, yaml);
-    ctx.asked_by_owner = true;
+    ctx.is_owner_request = true;
     announce(&ctx, "web", 80);
     announce_at(&ctx, "web", 80, "10.0.0.7");
     assert_string_equal(fixture_text(&ctx.answer), "report 3 10.0.0.7:80");
@@ -336,7 +336,7 @@ TEST(only_root_gives_addresses)
     announce_at(&ctx, "web", 80, "10.0.0.7");
     assert_non_null(
         strstr(fixture_text(&ctx.answer), "DENIED: service 'web' at 10.0.0.7: a custom address"));
-    ctx.asked_by_owner = true;
+    ctx.is_owner_request = true;
     for (size_t i = 0; i < HM_COUNT(wrong); i++) {
         announce_at(&ctx, "web", 80, wrong[i]);
         assert_non_null(strstr(fixture_text(&ctx.answer), "BAD_ARGUMENT: 'own-address="));

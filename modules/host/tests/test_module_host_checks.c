@@ -34,7 +34,7 @@ static void check_once(struct hm_module_ctx *ctx)
 }
 
 /* Advances time by `time` milliseconds, running every port check that falls due. */
-static void look_for(struct hm_module_ctx *ctx, hm_ms time)
+static void run_checks_for(struct hm_module_ctx *ctx, hm_ms time)
 {
     for (hm_ms end = ctx->now + time; ctx->wake_at <= end;) {
         fixture_advance(ctx, ctx->wake_at);
@@ -75,14 +75,14 @@ TEST(a_closed_port_has_failed)
     start(&ctx, NEEDED);
     ctx.joined = 7;
     announce(&ctx, "web", port);
-    look_for(&ctx, 5000);
+    run_checks_for(&ctx, 5000);
     expect_services(&ctx, served); /* it never was open */
     fixture_open_port = port;
-    look_for(&ctx, 400);
+    run_checks_for(&ctx, 400);
     fixture_open_port = 0;
-    look_for(&ctx, 1000);
+    run_checks_for(&ctx, 1000);
     expect_services(&ctx, served);
-    look_for(&ctx, 700);
+    run_checks_for(&ctx, 700);
     expect_services(&ctx, failed);
     announce_for(&ctx, "web", port, 30, NULL);
     announce(&ctx, "web", port);
@@ -90,7 +90,7 @@ TEST(a_closed_port_has_failed)
     restart_node(&ctx);
     expect_services(&ctx, failed);
     fixture_open_port = port;
-    look_for(&ctx, 400);
+    run_checks_for(&ctx, 400);
     expect_services(&ctx, served);
     fixture_open_port = 0;
     fixture_fini(&ctx);
@@ -105,14 +105,14 @@ TEST(a_slow_port_scan_is_not_a_failure)
     start(&ctx, NEEDED);
     fixture_open_port = port;
     announce(&ctx, "web", port);
-    look_for(&ctx, 400);
+    run_checks_for(&ctx, 400);
     fixture_open_port = 0;
     fixture_port_scan_hangs = true;
-    look_for(&ctx, 10000);
+    run_checks_for(&ctx, 10000);
     snprintf(expected, sizeof expected, "web:%u", port);
     expect_services(&ctx, expected);
     fixture_port_scan_hangs = false;
-    look_for(&ctx, 1700);
+    run_checks_for(&ctx, 1700);
     snprintf(expected, sizeof expected, "web:%u x", port);
     expect_services(&ctx, expected);
     fixture_fini(&ctx);
@@ -133,11 +133,11 @@ TEST(a_closed_port_has_failed_after_a_reload)
     fixture_open_port = port;
     start(&ctx, yaml);
     fixture_open_port = 0;
-    look_for(&ctx, 1700);
+    run_checks_for(&ctx, 1700);
     expect_services(&ctx, failed);
     *strrchr(yaml, '2') = '1';
     ctx.module->reload(&ctx, NULL, fixture_conf(&ctx, yaml));
-    look_for(&ctx, 1700);
+    run_checks_for(&ctx, 1700);
     expect_services(&ctx, failed);
     fixture_fini(&ctx);
 }

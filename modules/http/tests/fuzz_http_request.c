@@ -9,7 +9,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void assert_told(const struct hm_buf *why)
+static void assert_has_reason(const struct hm_buf *why)
 {
     HM_ASSERT(why->size > 0);
 }
@@ -26,7 +26,7 @@ static void read_request(const char *method, const char *target_text, struct hm_
     struct hm_http_target_syntax syntax =
         extension ? extension->syntax_of(target_text) : (struct hm_http_target_syntax){0};
     if (!hm_http_target_read(target_text, &syntax, &arena, &target, &why)) {
-        assert_told(&why);
+        assert_has_reason(&why);
     } else {
         const struct hm_http_route *route =
             hm_http_routes_find(all_routes(), method, &target, &http_status, &allow, &why);
@@ -39,7 +39,7 @@ static void read_request(const char *method, const char *target_text, struct hm_
             }
             hm_conf_free(conf);
         } else {
-            assert_told(&why);
+            assert_has_reason(&why);
         }
     }
     hm_buf_fini(&why);

@@ -16,11 +16,11 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TOKENS      "aaaaaaaaaaaaaaaa admin\nbbbbbbbbbbbbbbbb announce web *.b.org\n"
-#define ASKED_MAX   64u
-#define ANSWERED_MS 8000
-#define LINGER_MS   100
-#define BEAT_MS     5
+#define TOKENS       "aaaaaaaaaaaaaaaa admin\nbbbbbbbbbbbbbbbb announce web *.b.org\n"
+#define REQUESTS_MAX 64u
+#define ANSWERED_MS  8000
+#define LINGER_MS    100
+#define BEAT_MS      5
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -59,7 +59,7 @@ static enum hm_message_kind answer_to(struct hm_bytes body)
 static void reply(void (*take)(void *user, const struct hm_reply *reply), void *user,
                   struct hm_bytes body)
 {
-    bool fails = ++requested > ASKED_MAX || hm_random_below(&random_bytes, 8) == 0;
+    bool fails = ++requested > REQUESTS_MAX || hm_random_below(&random_bytes, 8) == 0;
     take(user, &(struct hm_reply){.status = fails ? HM_TIMEOUT : HM_OK,
                                   .body = fails ? (struct hm_bytes){0} : body});
 }

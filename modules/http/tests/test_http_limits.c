@@ -194,7 +194,7 @@ static struct hm_http_server *server;
 
 int set_up_all(void **)
 {
-    static const struct hm_http_node node = {.ask = answer};
+    static const struct hm_http_node node = {.handle_request = answer};
     const struct hm_http_service service = {.context = &api,
                                             .check_head = hm_http_api_check_head,
                                             .serve = hm_http_api_serve,

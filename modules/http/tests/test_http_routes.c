@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-static void assert_said(struct hm_buf *why, const char *reply_text)
+static void assert_reason(struct hm_buf *why, const char *reply_text)
 {
     hm_buf_append(why, "", 1);
     if (!strstr((const char *)why->data, reply_text)) {
@@ -92,7 +92,7 @@ TEST(test_wrong_targets)
         struct hm_http_target target;
         struct hm_buf why = {0};
         assert_false(hm_http_target_read(cases[i].target, NULL, &arena, &target, &why));
-        assert_said(&why, cases[i].reply_text);
+        assert_reason(&why, cases[i].reply_text);
         hm_arena_fini(&arena);
     }
 }
@@ -142,13 +142,13 @@ TEST(test_find)
     assert_int_equal(http_status, 405);
     assert_string_equal((const char *)allow.data, "GET, HEAD, POST, OPTIONS");
     hm_buf_fini(&allow);
-    assert_said(&why, "method DELETE is not allowed");
+    assert_reason(&why, "method DELETE is not allowed");
     assert_null(find("GET", "/servces/web", &http_status, &allow, &why));
     assert_int_equal(http_status, 404);
-    assert_said(&why, "did you mean /services?");
+    assert_reason(&why, "did you mean /services?");
     assert_null(find("GET", "/services/web/80/x", &http_status, &allow, &why));
     assert_null(find("GET", "/", &http_status, &allow, &why));
-    assert_said(&why, "/openapi.json");
+    assert_reason(&why, "/openapi.json");
 }
 
 /* ---- parameters ---- */
@@ -233,7 +233,7 @@ TEST(test_errors_do_not_explain_yaml)
     HM_EACH(cases, HM_COUNT(cases), one) {
         struct hm_buf why = {0};
         assert_null(read_parameters(&post, "/services?name=web", one->body, &why));
-        assert_said(&why, one->error);
+        assert_reason(&why, one->error);
     }
 }
 
@@ -260,7 +260,7 @@ TEST(test_wrong_parameters)
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct hm_buf why = {0};
         assert_null(read_parameters(&post, cases[i].path, cases[i].body, &why));
-        assert_said(&why, cases[i].reply_text);
+        assert_reason(&why, cases[i].reply_text);
     }
 }
 

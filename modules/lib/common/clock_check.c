@@ -25,11 +25,11 @@ enum hm_clock_state hm_clock_compare(struct hm_clock_check *clock, struct hm_mod
         time_difference(hm_wall_ms(), clock->own_ms + passed) <= CLOCK_OFF_MS) {
         return clock->verdict; /* the clock has not been stepped since the last check */
     }
-    if (!clock->ask) {
+    if (!clock->request_id) {
         hm_message_encode(&body, &HM_MSG(paths));
         struct hm_outgoing_request request = {.role = "", .body = hm_buf_view(&body)};
-        if (hm_module_request(ctx, &request, &clock->ask) != HM_OK) {
-            clock->ask = 0;
+        if (hm_module_request(ctx, &request, &clock->request_id) != HM_OK) {
+            clock->request_id = 0;
         }
     }
     return HM_CLOCK_UNKNOWN;
@@ -56,15 +56,15 @@ enum hm_clock_state hm_clock_judge(const struct hm_paths *paths, bool is_control
                                                     : HM_CLOCK_UNKNOWN;
 }
 
-bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, uint64_t ask,
+bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, uint64_t request_id,
                        const struct hm_reply *reply)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    if (!clock->ask || ask != clock->ask) {
+    if (!clock->request_id || request_id != clock->request_id) {
         return false;
     }
-    clock->ask = 0;
+    clock->request_id = 0;
     if (reply->status != HM_OK ||
         hm_message_decode_only(reply->body, HM_MSG_paths, &arena, &message) != HM_OK) {
         return true;

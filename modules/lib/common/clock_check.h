@@ -14,19 +14,19 @@ enum hm_clock_state {
 
 /* All zero is a clock that was not compared yet. */
 struct hm_clock_check {
-    uint64_t ask; /* id of the pending request for the other clocks; 0: none */
-    hm_ms at;     /* time of the last comparison; 0: never */
+    uint64_t request_id; /* id of the pending request for the other clocks; 0: none */
+    hm_ms at;            /* time of the last comparison; 0: never */
     uint64_t own_ms;
     enum hm_clock_state verdict;
     uint64_t off_ms; /* difference of a clock that does not agree; 0: all agree */
 };
 
 /* Returns the cached result of the comparison. If it has expired, queries the other nodes and
- * returns HM_CLOCK_UNKNOWN; `ask` is nonzero until the reply arrives. */
+ * returns HM_CLOCK_UNKNOWN; `request_id` is nonzero until the reply arrives. */
 HM_MUST_USE enum hm_clock_state hm_clock_compare(struct hm_clock_check *clock,
                                                  struct hm_module_ctx *ctx);
 /* Call from the `role_reply` hook. Returns false if the reply belongs to another request. */
-bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, uint64_t ask,
+bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, uint64_t request_id,
                        const struct hm_reply *reply);
 /* Call from the `status` hook. Adds a status field if the clock is skewed. `left_out` describes
  * the tasks that this node skips as a result. */

@@ -111,7 +111,7 @@ static bool query_next_node(struct hm_shared_secret *secret, struct hm_module_ct
     while ((member = hm_module_next_member(ctx, &secret->cursor))) {
         request.node = member->id;
         if (hm_module_member_has_role(member, request.role) && !hm_id_equal(&member->id, &self) &&
-            hm_module_request(ctx, &request, &secret->ask) == HM_OK) {
+            hm_module_request(ctx, &request, &secret->request_id) == HM_OK) {
             return true;
         }
     }
@@ -119,14 +119,14 @@ static bool query_next_node(struct hm_shared_secret *secret, struct hm_module_ct
     return false;
 }
 
-bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
+bool hm_shared_secret_tick(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                            bool complete, hm_ms now)
 {
     const struct hm_module_record *record = find_fingerprint(secret, ctx);
     const struct hm_module_record *exposure =
         hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text(secret->kind->exposure));
     bool was_ready = secret->is_ready;
-    secret->look_at = HM_NEVER;
+    secret->next_check_at = HM_NEVER;
     /* A new exposure requires a new secret, even if the node that generated the next secret was
      * lost, or the revoked node deleted the fingerprint. */
     secret->wanted |= (record || secret->count) && exposure && exposure->index != secret->exposed;
@@ -142,7 +142,7 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
     bool is_past = lacks && HM_FIND(secret->bytes, secret->count, earlier,
                                     is_committed(secret, *earlier, record));
     secret->wanted = has ? !secret->is_ready : secret->wanted || is_past;
-    if (!secret->is_ready && !secret->write && !secret->ask &&
+    if (!secret->is_ready && !secret->write && !secret->request_id &&
         !(lacks && !is_past && complete && query_next_node(secret, ctx))) {
         /* A secret that this node lacks may be replaced only while no record needs it, and after a
          * delay: the node that created it may not know yet that it was committed. */
@@ -159,7 +159,7 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
             secret->written_at = now;
             write_fingerprint(secret, ctx, record);
         } else if (record || secret->wanted) {
-            secret->look_at = now + AGAIN_MS;
+            secret->next_check_at = now + AGAIN_MS;
         }
     }
     return secret->is_ready != was_ready;
@@ -169,7 +169,7 @@ bool hm_shared_secret_want(struct hm_shared_secret *secret, const struct hm_modu
 {
     if (!secret->is_ready) {
         secret->wanted = true;
-        secret->look_at = hm_min(secret->look_at, hm_module_now(ctx));
+        secret->next_check_at = hm_min(secret->next_check_at, hm_module_now(ctx));
     }
     return secret->is_ready;
 }
@@ -224,7 +224,7 @@ void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_ch
     bool affects_members =
         note->kind == HM_CHANGE_MEMBERS && hm_name_is(&note->name, secret->kind->role);
     if (note->kind == HM_CHANGE_ALL || affects_records || affects_members) {
-        secret->look_at = 0;
+        secret->next_check_at = 0;
     }
 }
 
@@ -244,7 +244,7 @@ bool hm_shared_secret_on_request(const struct hm_shared_secret *secret, struct h
                       secret->kind->role);
         reply = (struct hm_reply){.status = HM_DENIED, .reason = hm_buf_view(&why)};
     } else if (!has_committed(secret, find_fingerprint(secret, ctx))) {
-        bool may_have = secret->write || secret->look_at == 0 || !hm_module_has_state(ctx);
+        bool may_have = secret->write || secret->next_check_at == 0 || !hm_module_has_state(ctx);
         reply = (struct hm_reply){.status = may_have ? HM_NOT_READY : HM_NOT_FOUND};
     } else if (request->body.size != BYTES ||
                crypto_box_seal(sealed, (const uint8_t *)secret->bytes, size, request->body.data)) {
@@ -255,11 +255,11 @@ bool hm_shared_secret_on_request(const struct hm_shared_secret *secret, struct h
 }
 
 bool hm_shared_secret_answered(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
-                               uint64_t ask, const struct hm_reply *reply)
+                               uint64_t request_id, const struct hm_reply *reply)
 {
     uint8_t came[ALL_BYTES];
     size_t size = reply->body.size - hm_min(reply->body.size, crypto_box_SEALBYTES);
-    if (ask != secret->ask) {
+    if (request_id != secret->request_id) {
         return false;
     }
     if (reply->status == HM_OK && size && size % BYTES == 0 && size <= sizeof came &&
@@ -270,8 +270,8 @@ bool hm_shared_secret_answered(struct hm_shared_secret *secret, struct hm_module
     }
     sodium_memzero(came, sizeof came);
     secret->is_unsure |= reply->status != HM_OK && reply->status != HM_NOT_FOUND;
-    secret->ask = 0;
-    secret->look_at = 0;
+    secret->request_id = 0;
+    secret->next_check_at = 0;
     return true;
 }
 
@@ -281,6 +281,6 @@ bool hm_shared_secret_written(struct hm_shared_secret *secret, uint64_t write)
         return false;
     }
     secret->write = 0;
-    secret->look_at = 0;
+    secret->next_check_at = 0;
     return true;
 }

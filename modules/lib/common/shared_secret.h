@@ -51,19 +51,19 @@ struct hm_shared_secret {
     bool wanted;      /* something is to be encrypted: a secret must be created if there is none */
     hm_ms written_at; /* time of the last fingerprint write; 0: none */
     uint64_t write;   /* id of the pending fingerprint write; 0: none */
-    uint64_t ask;     /* id of the pending request for the secret; 0: none */
-    size_t cursor;    /* member cursor of the next node to query */
-    hm_ms missing_at; /* since when no node has had the secret; 0: not known to be missing */
+    uint64_t request_id; /* id of the pending request for the secret; 0: none */
+    size_t cursor;       /* member cursor of the next node to query */
+    hm_ms missing_at;    /* since when no node has had the secret; 0: not known to be missing */
     uint8_t answer_key[HM_SHARED_SECRET_BYTES]; /* private key that decrypts the answer */
     uint8_t answer_lock[HM_SHARED_SECRET_BYTES];
-    hm_ms look_at; /* when hm_shared_secret_look is due */
+    hm_ms next_check_at; /* when hm_shared_secret_tick is due */
 };
 
 /* Loads the persisted secrets. Call from the `start` hook. */
 void hm_shared_secret_start(struct hm_shared_secret *secret, struct hm_module_ctx *ctx);
 /* Takes the next step to fetch or create the secret. `complete` is true if this node has all
  * records. Returns true if `is_ready` changed. */
-bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
+bool hm_shared_secret_tick(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                            bool complete, hm_ms now);
 /* Schedules the secret to be fetched or created. Returns `is_ready`. */
 bool hm_shared_secret_want(struct hm_shared_secret *secret, const struct hm_module_ctx *ctx);
@@ -88,5 +88,5 @@ void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_ch
 bool hm_shared_secret_on_request(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                                  const struct hm_role_request *request);
 bool hm_shared_secret_answered(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
-                               uint64_t ask, const struct hm_reply *reply);
+                               uint64_t request_id, const struct hm_reply *reply);
 bool hm_shared_secret_written(struct hm_shared_secret *secret, uint64_t write);

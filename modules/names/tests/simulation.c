@@ -45,7 +45,7 @@ static struct {
 
 enum verb { REGISTER, RELEASE, CHECK };
 
-static void ask(struct registrar *registrar);
+static void send_request(struct registrar *registrar);
 
 /* ---- known owners of names ---- */
 
@@ -76,7 +76,7 @@ static size_t holder_since(size_t name, uint64_t step)
 
 /* Checks a reply that reports `owner` (empty: no owner). A registrar that has held the name
  * since before `step` must be the reported owner. */
-static void check_told(struct registrar *registrar, struct hm_bytes owner, uint64_t step)
+static void check_reported_owner(struct registrar *registrar, struct hm_bytes owner, uint64_t step)
 {
     struct cluster *cluster = registrar->cluster;
     size_t holder = holder_since(registrar->name, step);
@@ -91,25 +91,25 @@ static void check_told(struct registrar *registrar, struct hm_bytes owner, uint6
  * registered. */
 static void registered(struct registrar *registrar)
 {
-    check_told(registrar, owner_of(registrar->number), UINT64_MAX);
+    check_reported_owner(registrar, owner_of(registrar->number), UINT64_MAX);
     registrar->holds[registrar->name] = (struct registrar_hold){true, ++clients.step};
 }
 
 /* ---- requests ---- */
 
-static void ask_again(void *context, uint64_t attempt, struct hm_bytes bytes)
+static void retry_request(void *context, uint64_t attempt, struct hm_bytes bytes)
 {
     (void)bytes;
     struct registrar *registrar = context;
     if (attempt == registrar->attempt && !registrar->stopped) {
-        ask(registrar);
+        send_request(registrar);
     }
 }
 
-static void ask_soon(struct registrar *registrar, hm_ms most)
+static void schedule_request(struct registrar *registrar, hm_ms most)
 {
     struct sim_world *world = &registrar->cluster->world;
-    sim_after(world, sim_between(world, 1, most), ask_again, registrar, registrar->attempt);
+    sim_after(world, sim_between(world, 1, most), retry_request, registrar, registrar->attempt);
 }
 
 static void begin(struct registrar *registrar)
@@ -140,7 +140,7 @@ static void encode(const struct registrar *registrar, struct hm_buf *out)
 }
 
 /* Sends the request to a random node. A stopped or paused node does not reply. */
-static void ask(struct registrar *registrar)
+static void send_request(struct registrar *registrar)
 {
     struct cluster *cluster = registrar->cluster;
     struct sim_world *world = &cluster->world;
@@ -163,16 +163,16 @@ static void ask(struct registrar *registrar)
                                                      .name = hm_name_of(LOG_NAME),
                                                      .data = hm_buf_view(&body)}};
     }
-    ask_soon(registrar, 8000);
+    schedule_request(registrar, 8000);
     if (node->runs && node->paused_until <= world->now) {
-        cluster_ask(node, CLUSTER_WORKLOAD_CONNECTION + registrar->number, &question);
+        cluster_send_request(node, CLUSTER_WORKLOAD_CONNECTION + registrar->number, &question);
     }
     hm_buf_fini(&body);
 }
 
 /* ---- replies ---- */
 
-static struct hm_bytes owner_told(const struct hm_answer *answer, struct hm_arena *arena)
+static struct hm_bytes reported_owner(const struct hm_answer *answer, struct hm_arena *arena)
 {
     struct hm_message message;
     return hm_message_decode_only(answer->data, HM_MSG_names_holder, arena, &message) == HM_OK
@@ -189,14 +189,14 @@ static bool begins_with(struct hm_bytes text, const char *start)
 static bool take(struct registrar *registrar, const struct hm_answer *answer)
 {
     struct hm_arena arena = {0};
-    struct hm_bytes owner = owner_told(answer, &arena);
+    struct hm_bytes owner = reported_owner(answer, &arena);
     bool known = true;
     switch (answer->status) {
     case HM_OK:
         if (registrar->verb == REGISTER) {
             registered(registrar);
         } else if (registrar->verb == CHECK) {
-            check_told(registrar, owner, registrar->requested_at);
+            check_reported_owner(registrar, owner, registrar->requested_at);
         }
         break;
     case HM_NAME_TAKEN:
@@ -210,7 +210,7 @@ static bool take(struct registrar *registrar, const struct hm_answer *answer)
     case HM_NOT_FOUND:
         /* This status is also returned if no node with the role is known yet. */
         if (registrar->verb == CHECK && begins_with(answer->reason, "nobody has registered")) {
-            check_told(registrar, (struct hm_bytes){0}, registrar->requested_at);
+            check_reported_owner(registrar, (struct hm_bytes){0}, registrar->requested_at);
         }
         known = registrar->verb != REGISTER;
         break;
@@ -230,7 +230,7 @@ static bool take(struct registrar *registrar, const struct hm_answer *answer)
 static void check_kept(struct cluster *cluster, size_t name, const struct hm_answer *answer)
 {
     struct hm_arena arena = {0};
-    struct hm_bytes owner = owner_told(answer, &arena);
+    struct hm_bytes owner = reported_owner(answer, &arena);
     size_t holder = holder_since(name, UINT64_MAX);
     if (holder < REGISTRARS && !hm_bytes_equal(owner, owner_of(holder))) {
         sim_fail(&cluster->world, "name %zu is '%.*s' in the end, %zu holds it", name,
@@ -257,7 +257,7 @@ static void registrar_answered(struct cluster *cluster, uint64_t connection, str
         registrar->busy = !take(registrar, &message.answer);
         registrar->answered += !registrar->busy;
         registrar->attempt++;
-        ask_soon(registrar, 300);
+        schedule_request(registrar, 300);
     }
     hm_arena_fini(&arena);
 }
@@ -276,7 +276,7 @@ static void registrars_start(struct cluster *cluster)
                 (uint8_t)((CLUSTER_WALL_START_MS + world->now) >> (40 - 8 * at));
         }
         registrar->session.bytes[15] = (uint8_t)(100 + i);
-        ask_soon(registrar, 5000);
+        schedule_request(registrar, 5000);
     }
 }
 
@@ -297,11 +297,11 @@ static void registrars_check_end(struct cluster *cluster)
         struct hm_buf body = {0};
         hm_message_encode(&body, &(struct hm_message){.kind = HM_MSG_names_check,
                                                       .names_check = {name_of(name)}});
-        cluster_ask(&cluster->nodes[0], CLUSTER_WORKLOAD_CONNECTION,
-                    &(struct hm_message){.kind = HM_MSG_log_query,
-                                         .log_query = {.call = END_CALL - name,
-                                                       .name = hm_name_of(LOG_NAME),
-                                                       .data = hm_buf_view(&body)}});
+        cluster_send_request(&cluster->nodes[0], CLUSTER_WORKLOAD_CONNECTION,
+                             &(struct hm_message){.kind = HM_MSG_log_query,
+                                                  .log_query = {.call = END_CALL - name,
+                                                                .name = hm_name_of(LOG_NAME),
+                                                                .data = hm_buf_view(&body)}});
         hm_buf_fini(&body);
     }
     cluster_run(cluster, cluster->world.now + 3000);

@@ -16,7 +16,7 @@
 /* ---- the map ---- */
 
 struct plain {
-    bool there[KEYS];
+    bool is_present[KEYS];
     uint64_t index[KEYS];
     size_t count;
     size_t seen; /* during iteration: lower bound for the next key */
@@ -33,7 +33,7 @@ static bool visit(void *context, const struct names_entry *entry)
 {
     struct plain *plain = context;
     char text[32];
-    while (plain->seen < KEYS && !plain->there[plain->seen]) {
+    while (plain->seen < KEYS && !plain->is_present[plain->seen]) {
         plain->seen++;
     }
     assert_true(plain->seen < KEYS);
@@ -53,7 +53,7 @@ static void compare(const struct names_map *map, struct plain *plain, size_t fro
     names_map_walk(map, from ? key_of(from, text) : (struct hm_bytes){0}, visit, plain);
     size_t expected = 0;
     for (size_t i = from; i < KEYS; i++) {
-        expected += plain->there[i];
+        expected += plain->is_present[i];
     }
     assert_int_equal(plain->visited, expected);
 }
@@ -63,7 +63,7 @@ static void change(struct names_map *map, struct plain *plain, size_t number, ui
     char text[32];
     struct hm_bytes key = key_of(number, text);
     const struct names_entry *found = names_map_find(map, key);
-    assert_int_equal(found != NULL, plain->there[number]);
+    assert_int_equal(found != NULL, plain->is_present[number]);
     assert_true(!found || found->index == plain->index[number]);
     if (found) {
         assert_true(names_map_erase(map, key));
@@ -74,7 +74,7 @@ static void change(struct names_map *map, struct plain *plain, size_t number, ui
         plain->index[number] = index;
         plain->count++;
     }
-    plain->there[number] = !plain->there[number];
+    plain->is_present[number] = !plain->is_present[number];
 }
 
 TEST(the_map_is_a_map)
@@ -101,7 +101,7 @@ TEST(the_map_is_a_map)
         compare(&map, plain, hm_random_below(&random, KEYS));
     }
     for (size_t i = 0; i < KEYS; i++) {
-        if (plain->there[i]) {
+        if (plain->is_present[i]) {
             change(&map, plain, i, 0);
         }
     }
@@ -117,7 +117,7 @@ TEST(the_map_is_a_map)
 struct word {
     uint8_t text[NAMES_TEXT_BYTES_MAX];
     size_t size;
-    bool there;
+    bool is_present;
     uint64_t index;
     uint64_t time_ms;
     char owner[8];
@@ -189,7 +189,7 @@ static void assert_word(const struct word *word, const struct names_entry *entry
 static bool visit_word(void *context, const struct names_entry *entry)
 {
     struct words *words = context;
-    while (!words->items[words->seen].there) {
+    while (!words->items[words->seen].is_present) {
         assert_true(++words->seen < words->count);
     }
     assert_word(&words->items[words->seen++], entry);
@@ -199,7 +199,7 @@ static bool visit_word(void *context, const struct names_entry *entry)
 static void toggle(struct names_map *map, struct word *word, struct hm_random *random)
 {
     const struct names_entry *found = names_map_find(map, text_of_word(word));
-    assert_int_equal(found != NULL, word->there);
+    assert_int_equal(found != NULL, word->is_present);
     if (found) {
         assert_word(word, found);
         assert_true(names_map_erase(map, text_of_word(word)));
@@ -210,7 +210,7 @@ static void toggle(struct names_map *map, struct word *word, struct hm_random *r
         names_map_add(map, text_of_word(word), hm_bytes_of_text(word->owner), word->index,
                       word->time_ms);
     }
-    word->there = !word->there;
+    word->is_present = !word->is_present;
 }
 
 static void check_words(void (*make)(struct words *words, struct hm_random *random))
@@ -229,19 +229,19 @@ static void check_words(void (*make)(struct words *words, struct hm_random *rand
         for (size_t i = 0; i < words->count; i++) {
             const struct word *word = &words->items[i];
             const struct names_entry *found = names_map_find(&map, text_of_word(word));
-            assert_int_equal(found != NULL, word->there);
+            assert_int_equal(found != NULL, word->is_present);
         }
         words->seen = 0;
         names_map_walk(&map, (struct hm_bytes){0}, visit_word, words);
         for (; words->seen < words->count; words->seen++) {
-            assert_false(words->items[words->seen].there);
+            assert_false(words->items[words->seen].is_present);
         }
     }
     names_map_fini(&map);
     hm_free(words);
 }
 
-TEST(names_that_are_much_alike_are_told_apart)
+TEST(similar_names_are_distinguished)
 {
     check_words(make_words);
 }
@@ -281,7 +281,7 @@ TEST(an_owner_is_kept_once)
     names_map_fini(&map);
 }
 
-TEST(plain_text_is_told_from_other)
+TEST(plain_text_is_recognized)
 {
     static const char *const good[] = {"", "a", "Größe", "\u0e01", "\U0001f41d", "\U0010ffff", " "};
     static const char *const bad[] = {

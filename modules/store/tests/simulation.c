@@ -40,7 +40,7 @@ struct node {
     uint32_t added;
     uint32_t start; /* messages to an earlier start do not arrive */
     bool listed;
-    bool asks; /* must pull: it got a partial reply or missed a push */
+    bool must_pull; /* must pull: it got a partial reply or missed a push */
     /* The writes that the replica really has, and had when the image was taken. Used only by the
      * checks. */
     bool held[WRITES_MAX];
@@ -131,7 +131,7 @@ static size_t number_of(const struct store_world *world, const struct node *node
 
 /* ---- starts, disks and the list ---- */
 
-static void tell_list(struct store_world *world, struct node *node)
+static void deliver_list(struct store_world *world, struct node *node)
 {
     struct hm_dataset_replica replicas[REPLICAS] = {0};
     struct hm_dataset dataset = {.replicas = replicas};
@@ -153,8 +153,8 @@ static void start_node(struct store_world *world, struct node *node)
     HM_ASSERT(status == HM_OK);
     node->replica.skips_backup = true;
     node->start++;
-    node->asks = true;
-    tell_list(world, node);
+    node->must_pull = true;
+    deliver_list(world, node);
 }
 
 static void change_list(struct store_world *world)
@@ -162,7 +162,7 @@ static void change_list(struct store_world *world)
     world->list++;
     for (size_t i = 0; i < REPLICAS; i++) {
         if (world->nodes[i].listed) {
-            tell_list(world, &world->nodes[i]);
+            deliver_list(world, &world->nodes[i]);
         }
     }
 }
@@ -180,11 +180,11 @@ static void copy_database(sqlite3 *to, sqlite3 *from)
 static void mark_lost(struct store_world *world)
 {
     for (size_t i = 0; i < world->write_count; i++) {
-        bool there = false;
+        bool is_found = false;
         for (size_t j = 0; j < REPLICAS; j++) {
-            there |= world->nodes[j].held[i];
+            is_found |= world->nodes[j].held[i];
         }
-        world->writes[i].lost |= !there;
+        world->writes[i].lost |= !is_found;
     }
 }
 
@@ -325,7 +325,7 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
         bool is_new = hm_vector_known(&node->replica.has, message.store_push.writer) <
                       message.store_push.time;
         status = hm_store_replica_apply_push(&node->replica, now_ms, &message.store_push);
-        node->asks |= status == HM_CONFLICT;
+        node->must_pull |= status == HM_CONFLICT;
         trace(world, "%zu gets a push of %zu: %s", number_of(world, node), from,
               hm_status_name(status));
         if (status == HM_OK && !is_new && !world->is_late) {
@@ -351,12 +351,12 @@ static void receive(struct store_world *world, struct node *node, size_t from, s
         }
         bool refused = !node->replica.must_copy &&
                        hm_vector_needs_copy(&node->replica.has, &message.store_pulled.has);
-        node->asks = hm_store_replica_apply_pull(&node->replica, node->replica.list, now_ms,
-                                                 &message.store_pulled);
+        node->must_pull = hm_store_replica_apply_pull(&node->replica, node->replica.list, now_ms,
+                                                      &message.store_pulled);
         trace(world, "%zu %s %u rows of %zu%s", number_of(world, node),
               refused ? "refuses" : "takes", message.store_pulled.rows_count, from,
-              node->asks ? ", and asks for more" : "");
-        if (!node->asks && !refused) {
+              node->must_pull ? ", and asks for more" : "");
+        if (!node->must_pull && !refused) {
             hold_same(world, node, &world->nodes[from], &had);
         }
         hm_vector_fini(&had);
@@ -389,7 +389,7 @@ static void deliver_late(struct store_world *world)
     world->is_late = false;
 }
 
-static void ask_another(struct store_world *world, struct node *node, size_t shift)
+static void pull_from_peer(struct store_world *world, struct node *node, size_t shift)
 {
     struct hm_buf question = {0};
     size_t to = (number_of(world, node) + 1 + shift) % REPLICAS;
@@ -400,9 +400,9 @@ static void ask_another(struct store_world *world, struct node *node, size_t shi
     for (size_t more = 0; more < 3; more++) { /* an answer in several messages */
         hm_buf_clear(&question);
         hm_store_replica_build_pull(&node->replica, clock_of(world, node), &question);
-        node->asks = false;
+        node->must_pull = false;
         send_body(world, node, to, &question, false);
-        if (!node->asks) {
+        if (!node->must_pull) {
             break;
         }
     }
@@ -804,7 +804,7 @@ static void take_step(struct store_world *world)
     for (size_t i = 0; i < REPLICAS; i++) {
         struct node *node = &world->nodes[i];
         if (node->listed) {
-            ask_another(world, node, (size_t)world->step % (REPLICAS - 1));
+            pull_from_peer(world, node, (size_t)world->step % (REPLICAS - 1));
             check_sums(world, node);
             hm_store_replica_tick(&node->replica, clock_of(world, node));
             push_writes(world, node);

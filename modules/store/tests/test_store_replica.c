@@ -155,13 +155,13 @@ static bool pull(struct pair *pair, void (*meanwhile)(struct hm_store_replica *)
  * both fields. */
 TEST(test_both_begin_a_row)
 {
-    enum { NEVER_THERE, DELETED, HAS_ENDED, ENDED_AND_DELETED_BY_ONE, ONE_HAS_FORGOTTEN, WAYS };
+    enum { NEVER_EXISTED, DELETED, HAS_ENDED, ENDED_AND_DELETED_BY_ONE, ONE_HAS_FORGOTTEN, WAYS };
     for (int way = 0; way < WAYS; way++) {
         struct pair pair;
         begin_pair(&pair);
         if (way == ONE_HAS_FORGOTTEN) { /* deletions, up to a later step */
             pair.replicas[1].has.forgotten = UINT64_C(1) << 39;
-        } else if (way != NEVER_THERE) {
+        } else if (way != NEVER_EXISTED) {
             patch(&pair, 0, "{\"old\":0,\"until\":1800000001}");
             exchange(&pair);
         }
@@ -282,7 +282,7 @@ TEST(test_a_removed_field_stays_away)
 }
 
 /* A change that is too long for a push is not marked as received, and is pulled instead. */
-TEST(test_a_long_change_is_asked_for)
+TEST(test_a_long_change_is_pulled)
 {
     struct pair pair;
     HM_LOCAL(hm_arena, arena);

@@ -140,10 +140,10 @@ void hm_module_committed_hosts(const struct hm_module_ctx *ctx, hm_module_host_v
     (void)ctx, (void)see, (void)context;
 }
 
-enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
-                                 uint64_t *number)
+enum hm_status hm_module_request(struct hm_module_ctx *ctx,
+                                 const struct hm_outgoing_request *request, uint64_t *number)
 {
-    (void)ctx, (void)ask, (void)number;
+    (void)ctx, (void)request, (void)number;
     return HM_BUSY;
 }
 
@@ -417,7 +417,7 @@ TEST(test_one_of_many_takes_it)
  * it. */
 TEST(test_a_restart_without_a_quorum)
 {
-    for (int is_there = 0; is_there < 2; is_there++) {
+    for (int exists = 0; exists < 2; exists++) {
         set_up();
         struct machine *holder = world.current = &world.machines[0];
         HM_LOCAL(hm_buf, error);
@@ -432,9 +432,9 @@ TEST(test_a_restart_without_a_quorum)
         assert_int_equal(fixture_start(&holder->ctx, "key_file: /k\nroles: [vip]\n", &error),
                          HM_OK);
         put_record(holder, HM_VIP_SCOPE, VIP, hm_buf_view(&world.value));
-        holder->vip_until = world.now + (is_there ? 30000 : 3000); /* as after SIGKILL */
+        holder->vip_until = world.now + (exists ? 30000 : 3000); /* as after SIGKILL */
         run_for(60000);
-        assert_int_equal(has_vip(holder), is_there);
+        assert_int_equal(has_vip(holder), exists);
         world.has_no_quorum = false;
         hm_vip_module.change(&holder->ctx, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
         run_for(3000);
@@ -557,12 +557,12 @@ TEST(test_a_stopped_process_returns)
     tear_down();
 }
 
-/* Sends request `number` to the machine, from a node that has the role `role_of_asker`. */
-static void ask_about(struct machine *machine, uint32_t number, const char *service,
-                      const char *role_of_asker)
+/* Sends request `number` to the machine, from a node that has the role `sender_role`. */
+static void send_service_request(struct machine *machine, uint32_t number, const char *service,
+                                 const char *sender_role)
 {
     HM_LOCAL(hm_buf, body);
-    struct hm_label role = {hm_name_of(role_of_asker)};
+    struct hm_label role = {hm_name_of(sender_role)};
     struct hm_member requester = {
         .id = {{1}}, .name = hm_name_of("w9"), .roles = &role, .roles_count = 1};
     hm_vip_change_encode(
@@ -577,9 +577,9 @@ static void ask_about(struct machine *machine, uint32_t number, const char *serv
                                                                         .token = 1});
 }
 
-static void ask(struct machine *machine, uint32_t number, const char *role_of_asker)
+static void send_request(struct machine *machine, uint32_t number, const char *sender_role)
 {
-    ask_about(machine, number, "web", role_of_asker);
+    send_service_request(machine, number, "web", sender_role);
 }
 
 /* `add --sites` was interrupted before DNS pointed the sites to the VIP. Repeating the command
@@ -587,7 +587,7 @@ static void ask(struct machine *machine, uint32_t number, const char *role_of_as
 TEST(test_a_vip_for_sites_is_added_again)
 {
     set_up();
-    ask_about(&world.machines[0], HM_VIP_ADD, "web", "control");
+    send_service_request(&world.machines[0], HM_VIP_ADD, "web", "control");
     assert_non_null(
         strstr(fixture_text(&world.machines[0].ctx.answer), "already a VIP of service web"));
     HM_LOCAL(hm_buf, value);
@@ -597,7 +597,7 @@ TEST(test_a_vip_for_sites_is_added_again)
         &value);
     commit(hm_buf_view(&value));
     run_for(1000);
-    ask_about(&world.machines[0], HM_VIP_ADD, HM_SITES_SERVICE, "control");
+    send_service_request(&world.machines[0], HM_VIP_ADD, HM_SITES_SERVICE, "control");
     assert_null(strstr(fixture_text(&world.machines[0].ctx.answer), "EXISTS"));
     tear_down();
 }
@@ -609,7 +609,7 @@ TEST(test_requests_during_a_takeover)
     for (unsigned i = 0; i < 8; i++) {
         struct machine *requested = &world.machines[4];
         set_up();
-        ask(requested, i % 2 ? HM_VIP_ACQUIRE : HM_VIP_REMOVE, "vip");
+        send_request(requested, i % 2 ? HM_VIP_ACQUIRE : HM_VIP_REMOVE, "vip");
         requested->is_late = i / 2 % 2;
         run_for(i / 4 * 10);
         give_to("w1");
@@ -650,7 +650,7 @@ TEST(test_a_node_can_assign_a_vip_only_to_itself)
 TEST(test_a_plain_host_gives_it_to_nobody)
 {
     set_up();
-    ask(&world.machines[4], HM_VIP_ACQUIRE, "host");
+    send_request(&world.machines[4], HM_VIP_ACQUIRE, "host");
     run_for(1000);
     assert_string_equal(fixture_text(&world.machines[4].ctx.answer),
                         "DENIED: only nodes with the vip role can send this request");

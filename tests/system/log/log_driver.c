@@ -167,7 +167,7 @@ struct requested {
     char key[256]; /* the key of a `get` */
 };
 
-static struct requested *ask(struct program *program, const char *key)
+static struct requested *new_request(struct program *program, const char *key)
 {
     struct requested *requested = calloc(1, sizeof *requested);
     requested->program = program;
@@ -223,13 +223,13 @@ static void set(struct program *program, const char *key, const char *value, con
 {
     char entry[LINE_MAX + 3];
     size_t size = (size_t)snprintf(entry, sizeof entry, "%s%c%s%c%s", key, 0, value, 0, old) + 1;
-    struct requested *requested = ask(program, key);
+    struct requested *requested = new_request(program, key);
     taken(program, requested, hivemind_submit(program->log, entry, size, on_done, requested));
 }
 
 static void get(struct program *program, const char *key)
 {
-    struct requested *requested = ask(program, key);
+    struct requested *requested = new_request(program, key);
     taken(program, requested, hivemind_barrier(program->log, on_barrier, requested));
 }
 
@@ -315,7 +315,7 @@ static void save(struct program *program, const char *path)
 
 static void change(struct program *program, const char *what, const char *name)
 {
-    struct requested *requested = ask(program, name);
+    struct requested *requested = new_request(program, name);
     struct hivemind_id id = hivemind_id_of(name);
     enum hm_status status;
     if (strcmp(what, "join") == 0) {

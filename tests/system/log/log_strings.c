@@ -107,7 +107,7 @@ static enum hm_status list_committed_entries(const struct list *list, uint64_t f
     return status;
 }
 
-static void tell(void *context, const struct hivemind_entry *entry)
+static void deliver_entry(void *context, const struct hivemind_entry *entry)
 {
     const struct list *list = context;
     char *text = strndup(entry->data ? entry->data : "", entry->size);
@@ -124,7 +124,7 @@ static enum hm_status list_on_new_committed_entry(struct list *list, uint64_t fr
     uint64_t watch;
     list->on_new = on_new;
     list->context = context;
-    return hivemind_watch(list->log, from, tell, list, &watch);
+    return hivemind_watch(list->log, from, deliver_entry, list, &watch);
 }
 
 /* ---- the program ---- */

@@ -94,8 +94,8 @@ static enum hm_status add(struct client *client, char *line)
     endpoint.is_located = hm_location_read(place, &endpoint.location);
     endpoint.failing = strcmp(state, "failing") == 0;
     endpoint.removed = strcmp(state, "braked") == 0;
-    const char *shown = endpoint.failing || endpoint.removed ? "suspect" : state;
-    while (strcmp(hm_table_state_name(endpoint.state), shown) != 0) {
+    const char *state_name = endpoint.failing || endpoint.removed ? "suspect" : state;
+    while (strcmp(hm_table_state_name(endpoint.state), state_name) != 0) {
         if (++endpoint.state == HM_TABLE_STATES) {
             return HM_BAD_ARGUMENT;
         }

@@ -45,7 +45,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     return io->watch(io->context, STDIN_FILENO, HM_WATCH_READ, on_stdin, ctx) ? HM_OK : HM_IO;
 }
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct hm_reply reply = {
         .body = hm_bytes_of_text("[{\"dataset\": \"blog\", \"replicas\": [{\"node\": \"one\", "
@@ -73,7 +73,7 @@ static const struct hm_module store = {.abi = HM_MODULE_ABI,
                                        .name = "store",
                                        .roles = store_roles,
                                        .requests = requests,
-                                       .role_request = on_asked};
+                                       .role_request = on_role_request};
 static const struct hm_module host = {.abi = HM_MODULE_ABI,
                                       .kind = HM_MODULE_ROLE,
                                       .name = "host",

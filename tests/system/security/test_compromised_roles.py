@@ -18,7 +18,7 @@ from test_modules import build_intruder
 
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
 
-WRITE, READ, ASK_DC, WRITE_LONG, LIST, SEND = range(101, 107)
+WRITE, READ, REQUEST_DC, WRITE_LONG, LIST, SEND = range(101, 107)
 MEMBER = 2
 
 

@@ -194,27 +194,27 @@ TEST(test_index_against_a_model)
 {
     enum { SLOTS = 300 };
     struct hm_index index = {0};
-    bool there[SLOTS] = {false};
+    bool is_present[SLOTS] = {false};
     struct hm_random random;
     hm_random_init(&random, 7);
     for (int step = 0; step < 20000; step++) {
         uint32_t slot = (uint32_t)hm_random_below(&random, SLOTS);
         uint64_t hash = slot % 40; /* few hashes, so that chains are long */
-        if (there[slot]) {
+        if (is_present[slot]) {
             hm_index_remove(&index, hash, slot);
         } else {
             hm_index_add(&index, hash, slot);
         }
-        there[slot] = !there[slot];
+        is_present[slot] = !is_present[slot];
         uint64_t probe = hm_random_below(&random, 40);
         size_t cursor = 0;
         size_t found = 0;
         for (uint32_t s; (s = hm_index_next(&index, probe, &cursor)) != HM_INDEX_END; found++) {
-            assert_true(there[s] && s % 40 == probe);
+            assert_true(is_present[s] && s % 40 == probe);
         }
         size_t expected = 0;
         for (size_t s = (size_t)probe; s < SLOTS; s += 40) {
-            expected += there[s];
+            expected += is_present[s];
         }
         assert_int_equal(found, expected);
     }

@@ -49,21 +49,21 @@ TEST(test_nginx)
     assert_true(fd >= 0);
     for (size_t i = 0; i < COUNT(traps); i++) {
         struct hm_buf text = {0};
-        struct hm_buf said = {0};
+        struct hm_buf output = {0};
         struct hm_program_result result;
         hm_conf_put_value(HM_CONF_NGINX, traps[i], &text);
         hm_buf_append_text(&text, " on;\n");
-        hm_buf_printf(&said, "unknown directive \"%s\" in ", traps[i]);
+        hm_buf_printf(&output, "unknown directive \"%s\" in ", traps[i]);
         assert_int_equal(ftruncate(fd, 0), 0);
         assert_int_equal(pwrite(fd, text.data, text.size, 0), text.size);
         enum hm_status status = hm_program_run(argv, 10000, &result);
         if (status == HM_OK &&
-            !memmem(result.output.data, result.output.size, said.data, said.size)) {
+            !memmem(result.output.data, result.output.size, output.data, output.size)) {
             fail_msg("%.*s%.*s", (int)text.size, (const char *)text.data, (int)result.output.size,
                      (const char *)result.output.data);
         }
         hm_program_result_fini(&result);
-        hm_buf_fini(&said);
+        hm_buf_fini(&output);
         hm_buf_fini(&text);
         if (status != HM_OK) {
             print_message("there is no nginx\n");

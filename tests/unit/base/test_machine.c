@@ -124,7 +124,7 @@ TEST(reports_resolvers_without_an_answer)
 {
     struct sockaddr_in name = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(0x7f000002)};
     socklen_t size = sizeof name;
-    struct hm_addr there;
+    struct hm_addr server_addr;
     struct hm_addr beside;
     struct hm_buf why = {0};
     char want[128];
@@ -132,25 +132,25 @@ TEST(reports_resolvers_without_an_answer)
     assert_int_equal(bind(fd, (struct sockaddr *)&name, size), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&name, &size), 0);
     unsigned port = ntohs(name.sin_port);
-    assert_true(hm_addr_parse("127.0.0.2", (uint16_t)port, &there));
+    assert_true(hm_addr_parse("127.0.0.2", (uint16_t)port, &server_addr));
     assert_true(hm_addr_parse("127.0.0.1", (uint16_t)port, &beside));
 
-    assert_false(hm_port_is_open(&there, &why));
+    assert_false(hm_port_is_open(&server_addr, &why));
     hm_put_u8(&why, 0);
     snprintf(want, sizeof want, "nothing listens on port %u", port);
     assert_string_equal(why.data, want);
 
     hm_buf_clear(&why);
     assert_int_equal(listen(fd, 1), 0);
-    assert_true(hm_port_is_open(&there, &why));
+    assert_true(hm_port_is_open(&server_addr, &why));
     assert_false(hm_port_is_open(&beside, &why));
     hm_put_u8(&why, 0);
     snprintf(want, sizeof want, "nothing listens on 127.0.0.1:%u, only on 127.0.0.2:%u", port,
              port);
     assert_string_equal(why.data, want);
 
-    assert_true(hm_addr_parse("192.0.2.1", (uint16_t)port, &there)); /* another machine's */
-    assert_true(hm_port_is_open(&there, &why));
+    assert_true(hm_addr_parse("192.0.2.1", (uint16_t)port, &server_addr)); /* another machine's */
+    assert_true(hm_port_is_open(&server_addr, &why));
     hm_buf_fini(&why);
     close(fd);
 }
@@ -251,7 +251,7 @@ TEST(sees_the_module)
 TEST(finds_why_nginx_does_not_start)
 {
     static const struct {
-        const char *said;
+        const char *output;
         const char *why;
     } rows[] = {
         {"nginx: [warn] old\nnginx: [emerg] no port in x:3\nnginx: test failed\n",
@@ -260,12 +260,12 @@ TEST(finds_why_nginx_does_not_start)
         {"nginx: test failed\n", "nginx: test failed"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct hm_buf said = {0};
-        hm_buf_append_text(&said, rows[i].said);
-        struct hm_bytes why = hm_nginx_find_reason(&said);
+        struct hm_buf output = {0};
+        hm_buf_append_text(&output, rows[i].output);
+        struct hm_bytes why = hm_nginx_find_reason(&output);
         assert_int_equal(why.size, strlen(rows[i].why));
         assert_memory_equal(why.data, rows[i].why, why.size);
-        hm_buf_fini(&said);
+        hm_buf_fini(&output);
     }
 }
 
@@ -333,9 +333,9 @@ static struct hm_buf seal(const char *command, const char *text)
     return sealed;
 }
 
-static enum hm_made_file compare(const char *there, const struct hm_buf *wanted)
+static enum hm_made_file compare(const char *existing, const struct hm_buf *wanted)
 {
-    return hm_made_file_compare(TEXT(there), hm_buf_view(wanted));
+    return hm_made_file_compare(TEXT(existing), hm_buf_view(wanted));
 }
 
 TEST(knows_what_an_operator_has_edited)

@@ -219,8 +219,8 @@ TEST(parameters_have_fields)
 {
     struct hm_message question;
     const struct hm_conf_node value = {.text = "a", .integer = 1};
-#define HM_OPERATION(operation, asks, answers, ...) \
-    question = asks;                                \
+#define HM_OPERATION(operation, request_message, reply_kind, ...) \
+    question = request_message;                                   \
     __VA_ARGS__
 #define HM_ARGUMENT(name, ...)                               \
     if (!hm_request_builder_set(&question, #name, &value)) { \

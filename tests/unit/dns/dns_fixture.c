@@ -54,16 +54,16 @@ void dns_put_addresses(struct dns_fixture *fixture, const char *name, unsigned c
     hm_dns_set_fini(&set);
 }
 
-uint8_t *dns_question(const struct dns_ask *ask, size_t *size)
+uint8_t *dns_build_query(const struct dns_query_spec *query, size_t *size)
 {
-    ldns_rdf *name = ldns_dname_new_frm_str(ask->name);
+    ldns_rdf *name = ldns_dname_new_frm_str(query->name);
     assert_non_null(name);
-    ldns_pkt *packet =
-        ldns_pkt_query_new(name, ask->type, ask->class ? ask->class : LDNS_RR_CLASS_IN, LDNS_RD);
+    ldns_pkt *packet = ldns_pkt_query_new(name, query->type,
+                                          query->class ? query->class : LDNS_RR_CLASS_IN, LDNS_RD);
     assert_non_null(packet);
     ldns_pkt_set_id(packet, 0x1234);
-    if (ask->payload) {
-        ldns_pkt_set_edns_udp_size(packet, ask->payload);
+    if (query->payload) {
+        ldns_pkt_set_edns_udp_size(packet, query->payload);
     }
     uint8_t *wire = NULL;
     assert_int_equal(ldns_pkt2wire(&wire, packet, size), LDNS_STATUS_OK);
@@ -77,17 +77,17 @@ size_t dns_raw(struct dns_fixture *fixture, const uint8_t *packet, size_t size)
         .size;
 }
 
-ldns_pkt *dns_asked(struct dns_fixture *fixture, const struct dns_ask *ask)
+ldns_pkt *dns_run_query(struct dns_fixture *fixture, const struct dns_query_spec *query)
 {
     size_t size;
-    uint8_t *question = dns_question(ask, &size);
-    size_t answer_size =
-        hm_dns_answer(&fixture->answerer, (struct hm_bytes){question, size}, ask->tcp, fixture->out)
-            .size;
+    uint8_t *question = dns_build_query(query, &size);
+    size_t answer_size = hm_dns_answer(&fixture->answerer, (struct hm_bytes){question, size},
+                                       query->tcp, fixture->out)
+                             .size;
     LDNS_FREE(question);
     assert_true(answer_size >= HM_DNS_HEADER_SIZE);
-    if (!ask->tcp) {
-        assert_true(answer_size <= (ask->payload > 512 ? ask->payload : 512U));
+    if (!query->tcp) {
+        assert_true(answer_size <= (query->payload > 512 ? query->payload : 512U));
     }
     ldns_pkt *answer = NULL;
     assert_int_equal(ldns_wire2pkt(&answer, fixture->out, answer_size), LDNS_STATUS_OK);

@@ -22,7 +22,7 @@ struct hm_dns_name dns_name(const char *text);
 void dns_put_addresses(struct dns_fixture *fixture, const char *name, unsigned count,
                        unsigned preferred, uint16_t max);
 
-struct dns_ask {
+struct dns_query_spec {
     const char *name;
     ldns_rr_type type;
     ldns_rr_class class; /* 0: IN */
@@ -31,11 +31,11 @@ struct dns_ask {
 };
 
 /* Returns a query in wire format. The caller frees it with LDNS_FREE. */
-uint8_t *dns_question(const struct dns_ask *ask, size_t *size);
+uint8_t *dns_build_query(const struct dns_query_spec *query, size_t *size);
 
 /* Runs a query in this process, and asserts that the response parses. The caller frees the
  * response with ldns_pkt_free. */
-ldns_pkt *dns_asked(struct dns_fixture *fixture, const struct dns_ask *ask);
+ldns_pkt *dns_run_query(struct dns_fixture *fixture, const struct dns_query_spec *query);
 
 /* Runs a raw query. Returns the size of the response in fixture->out. */
 size_t dns_raw(struct dns_fixture *fixture, const uint8_t *packet, size_t size);

@@ -110,7 +110,7 @@ bool hm_module_authorize_command(struct hm_module_ctx *ctx, const struct hm_role
     return may;
 }
 
-void ask_role(struct running *running, uint32_t number, struct hm_buf *body)
+void send_role_request(struct running *running, uint32_t number, struct hm_buf *body)
 {
     struct hm_role_request question = {.role = "dns",
                                        .number = number,
@@ -186,13 +186,13 @@ const struct hm_module_member *hm_module_next_member(const struct hm_module_ctx 
     return *cursor < members->count ? (const void *)members->items[(*cursor)++] : NULL;
 }
 
-enum hm_status hm_module_request(struct hm_module_ctx *ctx, const struct hm_outgoing_request *ask,
-                                 uint64_t *number)
+enum hm_status hm_module_request(struct hm_module_ctx *ctx,
+                                 const struct hm_outgoing_request *request, uint64_t *number)
 {
     hm_buf_clear(&ctx->requested);
-    hm_buf_append(&ctx->requested, ask->body.data, ask->body.size);
-    ctx->asked_node = ask->node;
-    *number = ++ctx->asks;
+    hm_buf_append(&ctx->requested, request->body.data, request->body.size);
+    ctx->request_target = request->node;
+    *number = ++ctx->request_count;
     return HM_OK;
 }
 
@@ -351,8 +351,8 @@ bool hm_module_vhost(const struct hm_module_ctx *ctx, struct hm_bytes vhost,
                      struct hm_name *service)
 {
     (void)ctx;
-    if (catalog.vhosts_asked) {
-        ++*catalog.vhosts_asked;
+    if (catalog.vhost_lookups) {
+        ++*catalog.vhost_lookups;
     }
     if (catalog.has_records) {
         struct hm_name scope = hm_name_of(HM_SCOPE_VHOSTS);
@@ -478,10 +478,10 @@ void wait_until(struct running *running, bool (*is_done)(struct hm_dns *dns))
     run_posts(&running->ctx, false);
 }
 
-ldns_pkt *ask_dns(struct running *running, const char *name, ldns_rr_type type)
+ldns_pkt *query_dns(struct running *running, const char *name, ldns_rr_type type)
 {
     size_t size;
-    uint8_t *question = dns_question(&(struct dns_ask){name, type}, &size);
+    uint8_t *question = dns_build_query(&(struct dns_query_spec){name, type}, &size);
     uint8_t packet[HM_DNS_UDP_MAX];
     settle(running);
     assert_int_equal(send(running->fd, question, size, 0), size);
@@ -496,7 +496,7 @@ ldns_pkt *ask_dns(struct running *running, const char *name, ldns_rr_type type)
 void expect(struct running *running, const char *name, ldns_rr_type type, int rcode,
             const char *first)
 {
-    ldns_pkt *answer = ask_dns(running, name, type);
+    ldns_pkt *answer = query_dns(running, name, type);
     assert_int_equal(ldns_pkt_get_rcode(answer), rcode);
     if (first) {
         assert_string_equal(dns_rr_text(ldns_pkt_answer(answer), 0), first);

@@ -37,8 +37,8 @@ struct hm_module_ctx {
     struct hm_buf body;      /* body of the last response */
     struct hm_buf kept;      /* the last saved file */
     struct hm_buf requested; /* the last request to another node */
-    struct hm_id asked_node;
-    uint64_t asks;
+    struct hm_id request_target;
+    uint64_t request_count;
     uint64_t writes;
     uint64_t index;        /* index of the last event */
     const char *requester; /* role of the requesting node; NULL: a command */
@@ -61,7 +61,7 @@ struct hm_catalog {
     bool suspects_nginx;   /* that consumer is suspected instead of drained */
     bool claims_nginx;     /* another host reports that consumer as healthy */
     uint16_t nginx_port;   /* port at 127.0.0.2; 127.0.0.3 uses port 80; 0: no nginx nodes */
-    size_t *vhosts_asked;  /* counts lookups of virtual hosts, unless NULL */
+    size_t *vhost_lookups; /* counts lookups of virtual hosts, unless NULL */
 };
 
 extern struct hm_catalog catalog;
@@ -89,7 +89,7 @@ void settle(struct running *running);
 struct hm_dns;
 void wait_until(struct running *running, bool (*is_done)(struct hm_dns *dns));
 /* Sends a query over UDP. Free the response with ldns_pkt_free. */
-ldns_pkt *ask_dns(struct running *running, const char *name, ldns_rr_type type);
+ldns_pkt *query_dns(struct running *running, const char *name, ldns_rr_type type);
 /* Sends a query, and asserts the rcode and, unless the expected text is NULL, the first record. */
 void expect(struct running *running, const char *name, ldns_rr_type type, int rcode,
             const char *first);
@@ -105,7 +105,7 @@ void put_namer(struct running *running, const char *key);
 void put_listening_namer(struct running *running, const char *key, const char *const *addresses);
 const struct hm_record *find(const struct running *running, const char *scope, const char *key);
 /* Sends a request of the dns role to the module, and frees `body`. */
-void ask_role(struct running *running, uint32_t number, struct hm_buf *body);
+void send_role_request(struct running *running, uint32_t number, struct hm_buf *body);
 /* Commits the pending write, and delivers its events and its response. */
 enum hm_status decide(struct running *running);
 void commit(struct running *running);

@@ -89,7 +89,7 @@ static enum hm_dns_filter_action use_backends(void *, struct hm_dns_exchange *)
     return HM_DNS_USE_BACKENDS;
 }
 
-static ldns_pkt *query_backends(struct dns_fixture *fixture, const struct dns_ask *ask)
+static ldns_pkt *query_backends(struct dns_fixture *fixture, const struct dns_query_spec *query)
 {
     static const struct hm_dns_filter first = {.lookup = run_script, .query = use_backends};
     static const struct hm_dns_filter second = {.lookup = run_script};
@@ -99,12 +99,12 @@ static ldns_pkt *query_backends(struct dns_fixture *fixture, const struct dns_as
     filters->items[0] = (struct hm_dns_placed_filter){&first, (void *)(uintptr_t)first_scripts};
     filters->items[1] = (struct hm_dns_placed_filter){&second, (void *)(uintptr_t)second_scripts};
     size_t size;
-    uint8_t *question = dns_question(ask, &size);
+    uint8_t *question = dns_build_query(query, &size);
     struct hm_dns_answered answered = hm_dns_answer_filtered(
-        &fixture->answerer, filters, &(struct hm_dns_client){.tcp = ask->tcp},
+        &fixture->answerer, filters, &(struct hm_dns_client){.tcp = query->tcp},
         (struct hm_bytes){question, size}, fixture->out);
     LDNS_FREE(question);
-    assert_true(ask->tcp || answered.size <= HM_DNS_UDP_MIN);
+    assert_true(query->tcp || answered.size <= HM_DNS_UDP_MIN);
     ldns_pkt *answer = NULL;
     assert_int_equal(ldns_wire2pkt(&answer, fixture->out, answered.size), LDNS_STATUS_OK);
     return answer;
@@ -131,7 +131,7 @@ int tear_down_all(void **state)
 TEST(test_results_become_responses)
 {
     static const struct {
-        struct dns_ask ask;
+        struct dns_query_spec query;
         const char *summary; /* the response code, the flags and the sizes of the sections */
     } rows[] = {
         {{"three.corp.internal", LDNS_RR_TYPE_A}, "NOERROR aa 3/0/0"},
@@ -163,14 +163,14 @@ TEST(test_results_become_responses)
     };
     HM_EACH(rows, HM_COUNT(rows), row) {
         char summary[64];
-        ldns_pkt *answer = query_backends(*given, &row->ask);
+        ldns_pkt *answer = query_backends(*given, &row->query);
         snprintf(summary, sizeof summary, "%s%s%s %u/%u/%u",
                  hm_dns_counted_code(ldns_pkt_get_rcode(answer)), ldns_pkt_aa(answer) ? " aa" : "",
                  ldns_pkt_tc(answer) ? " tc" : "", ldns_pkt_ancount(answer),
                  ldns_pkt_nscount(answer), ldns_pkt_arcount(answer));
         ldns_pkt_free(answer);
         if (strcmp(summary, row->summary) != 0) {
-            fail_msg("%s: %s instead of %s", row->ask.name, summary, row->summary);
+            fail_msg("%s: %s instead of %s", row->query.name, summary, row->summary);
         }
     }
 }
@@ -178,7 +178,7 @@ TEST(test_results_become_responses)
 TEST(test_records_after_an_alias_belong_to_its_target)
 {
     ldns_pkt *answer =
-        query_backends(*given, &(struct dns_ask){"to-backend.example", LDNS_RR_TYPE_A});
+        query_backends(*given, &(struct dns_query_spec){"to-backend.example", LDNS_RR_TYPE_A});
     assert_string_equal(dns_rr_text(ldns_pkt_answer(answer), 0),
                         "to-backend.example. 30 IN CNAME second.example.");
     assert_string_equal(dns_rr_text(ldns_pkt_answer(answer), 2),

@@ -516,7 +516,7 @@ static void compare_clocks(struct running *running, uint64_t off_ms)
                                                   .paths = {.paths = paths, .paths_count = 2}});
     running->ctx.now += 6000;
     hm_module.tick(&running->ctx, running->ctx.now);
-    hm_module.role_reply(&running->ctx, running->ctx.asks,
+    hm_module.role_reply(&running->ctx, running->ctx.request_count,
                          &(struct hm_reply){.body = hm_buf_view(&body)});
     running->ctx.now += HM_DNS_WRITE_AGAIN_MS;
     hm_module.tick(&running->ctx, running->ctx.now);
@@ -527,7 +527,7 @@ TEST(test_serials)
 {
     struct running running = {0};
     struct hm_dns_name apex = dns_name(ZONE);
-    struct hm_buf ask = {0};
+    struct hm_buf request = {0};
     catalog = (struct hm_catalog){.has_records = true};
     start_node(&running, 1, "zones: [{name: " ZONE "}]\n");
     put_zone(&running, ZONE, 5, NULL);
@@ -545,14 +545,14 @@ TEST(test_serials)
     hm_dns_image_release(image);
     /* A serial that secondaries would not consider newer is rejected. */
     hm_dns_serial_request_write(&(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial, 0},
-                                &ask);
-    ask_role(&running, HM_DNS_REQUEST_SERIAL, &ask);
+                                &request);
+    send_role_request(&running, HM_DNS_REQUEST_SERIAL, &request);
     hm_put_u8(&running.ctx.answer, 0);
     assert_non_null(strstr((const char *)running.ctx.answer.data, "(RFC 1982)"));
     /* Without a quorum, it is unknown whether the serial was committed. */
     hm_dns_serial_request_write(
-        &(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial + 10, 0}, &ask);
-    ask_role(&running, HM_DNS_REQUEST_SERIAL, &ask);
+        &(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial + 10, 0}, &request);
+    send_role_request(&running, HM_DNS_REQUEST_SERIAL, &request);
     hm_module.written(&running.ctx, running.ctx.writes, &(struct hm_reply){.status = HM_NO_QUORUM});
     hm_put_u8(&running.ctx.answer, 0);
     assert_non_null(strstr((const char *)running.ctx.answer.data, "cannot confirm"));
@@ -560,8 +560,8 @@ TEST(test_serials)
     for (int i = 0; i < 3; i++) {
         serial += INT32_MAX;
         hm_dns_serial_request_write(
-            &(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial, 0}, &ask);
-        ask_role(&running, HM_DNS_REQUEST_SERIAL, &ask);
+            &(struct hm_dns_serial_request){hm_bytes_of_text(ZONE), serial, 0}, &request);
+        send_role_request(&running, HM_DNS_REQUEST_SERIAL, &request);
         unsigned changes = zone_changes;
         commit(&running);
         pass_time(&running);
@@ -569,7 +569,7 @@ TEST(test_serials)
         image = hm_dns_committed_get(committed_of(&running), &apex);
         assert_int_equal(hm_dns_image_serial(image), serial);
         hm_dns_image_release(image);
-        ldns_pkt *answer = ask_dns(&running, ZONE, LDNS_RR_TYPE_SOA);
+        ldns_pkt *answer = query_dns(&running, ZONE, LDNS_RR_TYPE_SOA);
         assert_int_equal(
             ldns_rdf2native_int32(ldns_rr_rdf(ldns_rr_list_rr(ldns_pkt_answer(answer), 0), 2)),
             serial);
@@ -725,7 +725,7 @@ static void expect_addresses(struct running *running, const char *first, size_t 
     char record[80];
     snprintf(record, sizeof record, SITE ". 5 IN A %s", first);
     settle(running);
-    ldns_pkt *reply = ask_dns(running, SITE, LDNS_RR_TYPE_A);
+    ldns_pkt *reply = query_dns(running, SITE, LDNS_RR_TYPE_A);
     assert_int_equal(ldns_pkt_ancount(reply), count);
     ldns_pkt_free(reply);
     if (count == 1) {

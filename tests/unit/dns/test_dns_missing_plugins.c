@@ -37,7 +37,7 @@ static void expect_rcode(struct running *running, int rcode)
 {
     static const char *const names[] = {"corp.internal", "ns1.corp.internal"};
     HM_EACH(names, HM_COUNT(names), name) {
-        ldns_pkt *response = ask_dns(running, *name, LDNS_RR_TYPE_A);
+        ldns_pkt *response = query_dns(running, *name, LDNS_RR_TYPE_A);
         assert_int_equal(ldns_pkt_get_rcode(response), rcode);
         ldns_pkt_free(response);
     }

@@ -302,7 +302,7 @@ TEST(test_a_service_costs_its_own_virtual_hosts)
     complete(&running);
     commit(&running);
     settle(&running);
-    catalog.vhosts_asked = &requested;
+    catalog.vhost_lookups = &requested;
     change(&running, HM_CHANGE_SERVICE, "api");
     change(&running, HM_CHANGE_SERVICE, "Web");
     settle(&running);
@@ -414,7 +414,7 @@ TEST(test_nameservers_have_the_addresses_that_they_listen_at)
            "d2.host.corp.internal. 3600 IN AAAA 2001:db8::53");
     running.are_hosts = true;
     put_consumer(&running, 2, "d2", "dns", false);
-    ldns_pkt *answer = ask_dns(&running, "corp.internal", LDNS_RR_TYPE_NS);
+    ldns_pkt *answer = query_dns(&running, "corp.internal", LDNS_RR_TYPE_NS);
     expect_records(ldns_pkt_answer(answer),
                    RECORDS("corp.internal. 3600 IN NS d2.ns.host.corp.internal."));
     expect_records(ldns_pkt_additional(answer),
@@ -439,7 +439,7 @@ TEST(test_nameservers_have_the_addresses_that_they_listen_at)
 
 static void expect_referral(struct running *running, const char *name, ldns_rr_type type)
 {
-    ldns_pkt *answer = ask_dns(running, name, type);
+    ldns_pkt *answer = query_dns(running, name, type);
     assert_int_equal(ldns_pkt_get_rcode(answer), LDNS_RCODE_NOERROR);
     assert_false(ldns_pkt_aa(answer));
     assert_int_equal(ldns_pkt_ancount(answer), 0);
@@ -453,7 +453,7 @@ static void expect_referral(struct running *running, const char *name, ldns_rr_t
 static void expect_no_data(struct running *running, const char *name, ldns_rr_type type,
                            const char *zone)
 {
-    ldns_pkt *answer = ask_dns(running, name, type);
+    ldns_pkt *answer = query_dns(running, name, type);
     assert_int_equal(ldns_pkt_get_rcode(answer), LDNS_RCODE_NOERROR);
     assert_true(ldns_pkt_aa(answer));
     assert_int_equal(ldns_pkt_ancount(answer), 0);
@@ -647,7 +647,7 @@ TEST(test_what_is_committed_is_served)
     struct hm_buf body = {0};
     hm_dns_zone_operation_write(
         &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text("corp.internal")}, &body);
-    ask_role(&running, HM_DNS_REQUEST_COMMIT, &body);
+    send_role_request(&running, HM_DNS_REQUEST_COMMIT, &body);
     assert_true(hm_bytes_has_prefix(hm_buf_view(&running.ctx.answer),
                                     hm_bytes_of_text("status=0 index=5")));
     assert_int_equal(running.ctx.writes, 1);
@@ -655,13 +655,13 @@ TEST(test_what_is_committed_is_served)
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "old.internal signing", hm_bytes_of_text("x"));
     hm_dns_zone_operation_write(
         &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text("old.internal")}, &body);
-    ask_role(&running, HM_DNS_REQUEST_FORGET, &body);
+    send_role_request(&running, HM_DNS_REQUEST_FORGET, &body);
     hm_put_u8(&running.ctx.answer, 0);
     assert_non_null(strstr((char *)running.ctx.answer.data, "first remove the DS record"));
     stop(&running);
 }
 
-TEST(test_a_node_that_comes_second_looks_again)
+TEST(test_a_node_that_comes_second_checks_again)
 {
     struct running running = {0};
     struct hm_reply conflict = {.status = HM_CONFLICT};
@@ -705,7 +705,7 @@ TEST(test_answers_are_counted_by_zone)
     expect_fact(&running, "hivemind_dns_queries_total corp.internal other NXDOMAIN=1\n");
     put_zone(&running, "a.internal", 9, NULL);
     reload(&running, "zones: [{name: a.internal}, {name: corp.internal}]\n");
-    ldns_pkt_free(ask_dns(&running, "a.internal", LDNS_RR_TYPE_SOA));
+    ldns_pkt_free(query_dns(&running, "a.internal", LDNS_RR_TYPE_SOA));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");
     expect_fact(&running, "hivemind_dns_queries_total corp.internal A NOERROR=2\n");
     expect_fact(&running, "hivemind_dns_queries_total a.internal SOA NOERROR=1\n");

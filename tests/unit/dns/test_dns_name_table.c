@@ -31,7 +31,7 @@ TEST(test_put_replace_remove)
 {
     struct hm_dns_name_table table;
     struct entry *entries = hm_alloc(2 * NAMES, sizeof *entries);
-    struct hm_dns_node **there = hm_alloc(NAMES, sizeof(struct hm_dns_node *));
+    struct hm_dns_node **expected_nodes = hm_alloc(NAMES, sizeof(struct hm_dns_node *));
     struct hm_random random;
     size_t count = 0;
     hm_random_init(&random, 1);
@@ -41,7 +41,7 @@ TEST(test_put_replace_remove)
     }
     for (unsigned step = 0; step < 10 * NAMES; step++) {
         size_t i = hm_random_below(&random, (step / NAMES % 2 + 1) * NAMES);
-        struct hm_dns_node **held = &there[i % NAMES];
+        struct hm_dns_node **held = &expected_nodes[i % NAMES];
         if (*held == &entries[i].node) {
             hm_dns_name_table_remove(&table, *held);
             *held = NULL;
@@ -54,7 +54,7 @@ TEST(test_put_replace_remove)
         assert_ptr_equal(hm_dns_name_table_find(&table, name_of(&entries[i])), *held);
     }
     for (size_t i = 0; i < NAMES; i++) {
-        assert_ptr_equal(hm_dns_name_table_find(&table, name_of(&entries[i])), there[i]);
+        assert_ptr_equal(hm_dns_name_table_find(&table, name_of(&entries[i])), expected_nodes[i]);
     }
     assert_int_equal(table.count, count);
     for (size_t at = 0; hm_dns_name_table_next(&table, &at); count--) {
@@ -62,7 +62,7 @@ TEST(test_put_replace_remove)
     assert_int_equal(count, 0);
     urcu_qsbr_barrier();
     hm_dns_name_table_fini(&table);
-    hm_free(there);
+    hm_free(expected_nodes);
     hm_free(entries);
 }
 

@@ -28,9 +28,9 @@ static int rcode_of(struct dns_fixture *fixture, const uint8_t *packet, size_t s
     return answer ? fixture->out[3] & 15 : -1;
 }
 
-static int rcode_asked(struct dns_fixture *fixture, const struct dns_ask *ask)
+static int query_rcode(struct dns_fixture *fixture, const struct dns_query_spec *query)
 {
-    ldns_pkt *answer = dns_asked(fixture, ask);
+    ldns_pkt *answer = dns_run_query(fixture, query);
     int rcode = (int)ldns_pkt_get_rcode(answer);
     ldns_pkt_free(answer);
     return rcode;
@@ -39,7 +39,7 @@ static int rcode_asked(struct dns_fixture *fixture, const struct dns_ask *ask)
 TEST(test_rcodes)
 {
     const struct {
-        struct dns_ask ask;
+        struct dns_query_spec query;
         int rcode;
         bool authoritative;
         size_t authority_count;
@@ -58,7 +58,7 @@ TEST(test_rcodes)
         {{"corp.internal", LDNS_RR_TYPE_TKEY}, HM_DNS_REFUSED, false, 0},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        ldns_pkt *answer = dns_asked(*given, &rows[i].ask);
+        ldns_pkt *answer = dns_run_query(*given, &rows[i].query);
         assert_int_equal(ldns_pkt_get_rcode(answer), rows[i].rcode);
         assert_int_equal(ldns_pkt_aa(answer), rows[i].authoritative);
         assert_int_equal(ldns_pkt_nscount(answer), rows[i].authority_count);
@@ -69,12 +69,13 @@ TEST(test_rcodes)
 
 TEST(test_negative_answers_carry_the_soa)
 {
-    ldns_pkt *answer = dns_asked(*given, &(struct dns_ask){"x.corp.internal", LDNS_RR_TYPE_A});
+    ldns_pkt *answer =
+        dns_run_query(*given, &(struct dns_query_spec){"x.corp.internal", LDNS_RR_TYPE_A});
     assert_string_equal(dns_rr_text(ldns_pkt_authority(answer), 0),
                         "corp.internal. 5 IN SOA ns1.corp.internal. hostmaster.corp.internal. "
                         "7 60 10 604800 5");
     ldns_pkt_free(answer);
-    answer = dns_asked(*given, &(struct dns_ask){"corp.internal", LDNS_RR_TYPE_SOA});
+    answer = dns_run_query(*given, &(struct dns_query_spec){"corp.internal", LDNS_RR_TYPE_SOA});
     assert_string_equal(dns_rr_text(ldns_pkt_answer(answer), 0),
                         "corp.internal. 3600 IN SOA ns1.corp.internal. hostmaster.corp.internal. "
                         "7 60 10 604800 5");
@@ -85,7 +86,8 @@ TEST(test_the_question_returns_in_its_own_case)
 {
     struct dns_fixture *fixture = *given;
     size_t size;
-    uint8_t *question = dns_question(&(struct dns_ask){"wEb.CORP.iNtErNaL", LDNS_RR_TYPE_A}, &size);
+    uint8_t *question =
+        dns_build_query(&(struct dns_query_spec){"wEb.CORP.iNtErNaL", LDNS_RR_TYPE_A}, &size);
     assert_true(dns_raw(fixture, question, size) > size);
     assert_memory_equal(fixture->out + 12, question + 12, size - 12);
     assert_int_equal(hm_dns_get16(fixture->out + 6), 2);
@@ -94,10 +96,11 @@ TEST(test_the_question_returns_in_its_own_case)
 
 TEST(test_any_gets_one_set)
 {
-    ldns_pkt *answer = dns_asked(*given, &(struct dns_ask){"web.corp.internal", LDNS_RR_TYPE_ANY});
+    ldns_pkt *answer =
+        dns_run_query(*given, &(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_ANY});
     assert_int_equal(ldns_pkt_ancount(answer), 2);
     ldns_pkt_free(answer);
-    answer = dns_asked(*given, &(struct dns_ask){"corp.internal", LDNS_RR_TYPE_ANY});
+    answer = dns_run_query(*given, &(struct dns_query_spec){"corp.internal", LDNS_RR_TYPE_ANY});
     assert_int_equal(ldns_pkt_ancount(answer), 1);
     ldns_pkt_free(answer);
 }
@@ -105,19 +108,19 @@ TEST(test_any_gets_one_set)
 TEST(test_edns)
 {
     struct dns_fixture *fixture = *given;
-    struct dns_ask ask = {"web.corp.internal", LDNS_RR_TYPE_A, .payload = 4096};
-    ldns_pkt *answer = dns_asked(fixture, &ask);
+    struct dns_query_spec query = {"web.corp.internal", LDNS_RR_TYPE_A, .payload = 4096};
+    ldns_pkt *answer = dns_run_query(fixture, &query);
     assert_true(ldns_pkt_edns(answer));
     assert_int_equal(ldns_pkt_edns_udp_size(answer), HM_DNS_UDP_DEFAULT);
     ldns_pkt_free(answer);
-    ask.payload = 0;
-    answer = dns_asked(fixture, &ask);
+    query.payload = 0;
+    answer = dns_run_query(fixture, &query);
     assert_false(ldns_pkt_edns(answer));
     ldns_pkt_free(answer);
 
-    ask.payload = 1232;
+    query.payload = 1232;
     size_t size;
-    uint8_t *question = dns_question(&ask, &size);
+    uint8_t *question = dns_build_query(&query, &size);
     uint8_t packet[600];
     memcpy(packet, question, size);
     LDNS_FREE(question);
@@ -157,9 +160,10 @@ TEST(test_size_limits)
                 {4096, 1232, 74}, {4096, 4096, 200}, {1300, 4096, 78}};
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         fixture->answerer.udp_payload = rows[i].server_payload;
-        struct dns_ask ask = {"many.corp.internal", LDNS_RR_TYPE_A, .payload = rows[i].payload};
+        struct dns_query_spec query = {"many.corp.internal", LDNS_RR_TYPE_A,
+                                       .payload = rows[i].payload};
         bool fits_all = rows[i].records == 200;
-        ldns_pkt *answer = dns_asked(fixture, &ask);
+        ldns_pkt *answer = dns_run_query(fixture, &query);
         assert_int_equal(ldns_pkt_tc(answer), !fits_all);
         assert_int_equal(ldns_pkt_ancount(answer), rows[i].records);
         ldns_pkt_free(answer);
@@ -167,18 +171,18 @@ TEST(test_size_limits)
             continue;
         }
         dns_put_addresses(fixture, "many.corp.internal", rows[i].records, 1, 0);
-        answer = dns_asked(fixture, &ask);
+        answer = dns_run_query(fixture, &query);
         assert_false(ldns_pkt_tc(answer));
         assert_int_equal(ldns_pkt_ancount(answer), rows[i].records);
         ldns_pkt_free(answer);
         dns_put_addresses(fixture, "many.corp.internal", rows[i].records + 1, 1, 0);
-        answer = dns_asked(fixture, &ask);
+        answer = dns_run_query(fixture, &query);
         assert_true(ldns_pkt_tc(answer));
         ldns_pkt_free(answer);
         dns_put_addresses(fixture, "many.corp.internal", 200, 200, 0);
     }
-    ldns_pkt *answer =
-        dns_asked(fixture, &(struct dns_ask){"many.corp.internal", LDNS_RR_TYPE_A, .tcp = true});
+    ldns_pkt *answer = dns_run_query(
+        fixture, &(struct dns_query_spec){"many.corp.internal", LDNS_RR_TYPE_A, .tcp = true});
     assert_false(ldns_pkt_tc(answer));
     assert_int_equal(ldns_pkt_ancount(answer), 200);
     ldns_pkt_free(answer);
@@ -189,7 +193,8 @@ TEST(test_opcodes_and_counts)
 {
     struct dns_fixture *fixture = *given;
     size_t size;
-    uint8_t *packet = dns_question(&(struct dns_ask){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
+    uint8_t *packet =
+        dns_build_query(&(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
     for (unsigned opcode = 1; opcode < 16; opcode++) {
         packet[2] = (uint8_t)(opcode << 3 | 1);
         assert_int_equal(rcode_of(fixture, packet, size), HM_DNS_NOTIMP);
@@ -214,8 +219,8 @@ TEST(test_opcodes_and_counts)
 TEST(test_every_cut_is_refused)
 {
     size_t size;
-    uint8_t *packet = dns_question(
-        &(struct dns_ask){"web.corp.internal", LDNS_RR_TYPE_A, .payload = 1232}, &size);
+    uint8_t *packet = dns_build_query(
+        &(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A, .payload = 1232}, &size);
     for (size_t cut = 0; cut < size; cut++) {
         assert_int_equal(rcode_of(*given, packet, cut), cut < 12 ? -1 : HM_DNS_FORMERR);
     }
@@ -263,7 +268,8 @@ TEST(test_hostile_names)
 TEST(test_other_records_in_a_query)
 {
     size_t size;
-    uint8_t *packet = dns_question(&(struct dns_ask){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
+    uint8_t *packet =
+        dns_build_query(&(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
     uint8_t longer[200];
     memcpy(longer, packet, size);
     LDNS_FREE(packet);
@@ -282,8 +288,9 @@ TEST(test_a_zone_without_soa_is_not_ready)
     struct hm_dns_name apex = dns_name("new.internal");
     assert_int_equal(hm_dns_map_add_zone(fixture->map, &apex, false, &zone), HM_OK);
     assert_int_equal(hm_dns_map_add_zone(fixture->map, &apex, false, &zone), HM_EXISTS);
-    assert_int_equal(rcode_asked(fixture, &(struct dns_ask){"x.new.internal", LDNS_RR_TYPE_A}),
-                     HM_DNS_SERVFAIL);
+    assert_int_equal(
+        query_rcode(fixture, &(struct dns_query_spec){"x.new.internal", LDNS_RR_TYPE_A}),
+        HM_DNS_SERVFAIL);
 }
 
 /* Adds the maximum of thirteen nameservers, each with an IPv4 and an IPv6 address. */
@@ -306,10 +313,10 @@ static void put_servers(struct hm_dns_map *map, struct hm_dns_zone *zone,
     hm_dns_set_fini(&set);
 }
 
-static void expect_referral(struct dns_fixture *fixture, const struct dns_ask *ask, bool truncated,
-                            size_t addresses)
+static void expect_referral(struct dns_fixture *fixture, const struct dns_query_spec *query,
+                            bool truncated, size_t addresses)
 {
-    ldns_pkt *answer = dns_asked(fixture, ask);
+    ldns_pkt *answer = dns_run_query(fixture, query);
     assert_int_equal(ldns_pkt_get_rcode(answer), LDNS_RCODE_NOERROR);
     assert_false(ldns_pkt_aa(answer));
     assert_int_equal(ldns_pkt_tc(answer), truncated);
@@ -333,18 +340,18 @@ TEST(test_a_referral_has_all_addresses)
     struct hm_dns_zone *zone;
     struct hm_dns_name apex = dns_name("sub.corp.internal");
     assert_int_equal(hm_dns_map_add_zone(fixture->map, &apex, true, &zone), HM_OK);
-    assert_int_equal(rcode_asked(fixture, &(struct dns_ask){"x.sub.corp.internal"}),
+    assert_int_equal(query_rcode(fixture, &(struct dns_query_spec){"x.sub.corp.internal"}),
                      HM_DNS_SERVFAIL);
     put_servers(fixture->map, zone, &apex);
-    struct dns_ask ask = {"a.b.sub.corp.internal", LDNS_RR_TYPE_A};
-    expect_referral(fixture, &ask, true, 0);
-    ask.payload = 900; /* enough with compressed names */
-    expect_referral(fixture, &ask, false, 26);
-    ask.payload = 1232;
-    expect_referral(fixture, &ask, false, 26);
-    ask.payload = 0;
-    ask.tcp = true;
-    expect_referral(fixture, &ask, false, 26);
+    struct dns_query_spec query = {"a.b.sub.corp.internal", LDNS_RR_TYPE_A};
+    expect_referral(fixture, &query, true, 0);
+    query.payload = 900; /* enough with compressed names */
+    expect_referral(fixture, &query, false, 26);
+    query.payload = 1232;
+    expect_referral(fixture, &query, false, 26);
+    query.payload = 0;
+    query.tcp = true;
+    expect_referral(fixture, &query, false, 26);
 }
 
 /* Additional addresses are omitted if that avoids truncating a UDP response. */
@@ -353,8 +360,9 @@ TEST(test_an_answer_leaves_out_addresses)
     struct dns_fixture *fixture = *given;
     struct hm_dns_name name = dns_name("a-long-name-for-each-of-them.corp.internal");
     put_servers(fixture->map, fixture->zone, &name);
-    ldns_pkt *answer = dns_asked(
-        fixture, &(struct dns_ask){"a-long-name-for-each-of-them.corp.internal", LDNS_RR_TYPE_NS});
+    ldns_pkt *answer = dns_run_query(
+        fixture,
+        &(struct dns_query_spec){"a-long-name-for-each-of-them.corp.internal", LDNS_RR_TYPE_NS});
     assert_false(ldns_pkt_tc(answer));
     assert_int_equal(ldns_pkt_ancount(answer), 13);
     assert_in_range(ldns_pkt_arcount(answer), 1, 25);
@@ -366,7 +374,7 @@ TEST(test_counters)
     struct dns_fixture *fixture = *given;
     struct hm_dns_counters before = {0};
     hm_dns_counters_add(&before, &fixture->answerer.counters);
-    (void)rcode_asked(fixture, &(struct dns_ask){"x.corp.internal", LDNS_RR_TYPE_A});
+    (void)query_rcode(fixture, &(struct dns_query_spec){"x.corp.internal", LDNS_RR_TYPE_A});
     (void)rcode_of(fixture, (const uint8_t *)"", 0);
     struct hm_dns_counters after = {0};
     hm_dns_counters_add(&after, &fixture->answerer.counters);

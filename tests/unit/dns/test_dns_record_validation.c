@@ -125,10 +125,10 @@ static bool is_accepted(uint16_t type, struct hm_bytes data)
 /* Truncates, extends and mutates `data`, often with bytes that have a special meaning. */
 static size_t change_data(struct hm_random *random, uint8_t data[DATA_MAX], size_t size)
 {
-    static const uint8_t telling[] = "\0\1\2\3\4\5\x7f\x80\xff!\\()[]{}*+?|^$-,.0129aiz";
+    static const uint8_t special_bytes[] = "\0\1\2\3\4\5\x7f\x80\xff!\\()[]{}*+?|^$-,.0129aiz";
     for (uint64_t i = hm_random_below(random, 4); i > 0; i--) {
         size_t at = hm_random_below(random, size + 1);
-        uint8_t byte = telling[hm_random_below(random, sizeof telling)];
+        uint8_t byte = special_bytes[hm_random_below(random, sizeof special_bytes)];
         switch (hm_random_below(random, 4)) {
         case 0:
             size = at;

@@ -106,9 +106,10 @@ TEST(test_a_cname_stands_alone)
 
 /* ---- changes ---- */
 
-static void ask_add(struct running *running, const char *name, uint16_t type, struct hm_bytes data)
+static void request_add(struct running *running, const char *name, uint16_t type,
+                        struct hm_bytes data)
 {
-    struct hm_buf ask = {0};
+    struct hm_buf request = {0};
     hm_dns_edit_request_write(
         &(struct hm_dns_edit_request){.zone = hm_bytes_of_text("corp.internal"),
                                       .name = hm_bytes_of_text(name),
@@ -116,8 +117,8 @@ static void ask_add(struct running *running, const char *name, uint16_t type, st
                                       .ttl = 60,
                                       .rdata = data,
                                       .timeout_ms = 1000},
-        &ask);
-    ask_role(running, HM_DNS_REQUEST_EDIT, &ask);
+        &request);
+    send_role_request(running, HM_DNS_REQUEST_EDIT, &request);
 }
 
 /* Two operators change one name concurrently, and both changes are applied. */
@@ -128,7 +129,7 @@ TEST(test_a_node_that_is_slower_tries_again)
     struct hm_dns_static others = {0};
     struct hm_buf value = {0};
     start_zone(&running, "");
-    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
+    request_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
     uint64_t first = running.ctx.writes;
     struct hm_reply conflict = {.status = HM_CONFLICT};
     hm_module.written(&running.ctx, first, &conflict);
@@ -140,11 +141,11 @@ TEST(test_a_node_that_is_slower_tries_again)
     assert_int_equal(running.ctx.writes, first + 1);
     commit(&running);
     expect_answer(&running, "status=0");
-    ldns_pkt *answer = ask_dns(&running, "db.corp.internal", LDNS_RR_TYPE_A);
+    ldns_pkt *answer = query_dns(&running, "db.corp.internal", LDNS_RR_TYPE_A);
     assert_int_equal(ldns_pkt_ancount(answer), 2);
     ldns_pkt_free(answer);
 
-    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    request_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
     hm_module.written(&running.ctx, running.ctx.writes, &conflict);
     running.ctx.now += 1000;
     hm_module.tick(&running.ctx, running.ctx.now);
@@ -158,7 +159,7 @@ TEST(test_a_notified_secondary_finds_the_change)
 {
     struct running running = {0};
     start_zone(&running, "");
-    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
+    request_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
     struct hm_reply committed = {.status = HM_OK, .index = running.ctx.view.index + 1};
     hm_module.written(&running.ctx, running.ctx.writes, &committed);
     assert_int_equal(running.ctx.answer.size, 0); /* the write is not applied locally yet */
@@ -168,12 +169,12 @@ TEST(test_a_notified_secondary_finds_the_change)
     stop(&running);
 }
 
-static void ask_proof(struct running *running, const char *requester, const char *change)
+static void request_challenge(struct running *running, const char *requester, const char *change)
 {
-    struct hm_buf ask = {0};
-    hm_buf_append_text(&ask, change);
+    struct hm_buf request = {0};
+    hm_buf_append_text(&request, change);
     running->ctx.requester = requester;
-    ask_role(running, HM_DNS_REQUEST_CHALLENGE, &ask);
+    send_role_request(running, HM_DNS_REQUEST_CHALLENGE, &request);
 }
 
 /* A compromised nginx node cannot change any name other than ACME challenge records. */
@@ -181,7 +182,7 @@ TEST(test_nginx_proves_names)
 {
     struct running running = {0};
     start_zone(&running, "");
-    ask_proof(&running, "nginx", "add corp.internal word");
+    request_challenge(&running, "nginx", "add corp.internal word");
     commit(&running);
     expect_answer(&running, "status=0 index=");
     settle(&running);
@@ -191,21 +192,21 @@ TEST(test_nginx_proves_names)
     char denied[16], not_found[16];
     snprintf(denied, sizeof denied, "status=%d ", HM_DENIED);
     snprintf(not_found, sizeof not_found, "status=%d ", HM_NOT_FOUND);
-    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
+    request_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
     expect_answer(&running, denied);
-    ask_proof(&running, "host", "add corp.internal word");
+    request_challenge(&running, "host", "add corp.internal word");
     expect_answer(&running, denied);
-    ask_proof(&running, "nginx", "add other.example word");
+    request_challenge(&running, "nginx", "add other.example word");
     expect_answer(&running, "_acme-challenge.other.example is not in any zone");
-    ask_proof(&running, "nginx", "add corp.internal");
+    request_challenge(&running, "nginx", "add corp.internal");
     expect_answer(&running, not_found);
     assert_int_equal(running.ctx.writes, writes);
-    ask_proof(&running, "nginx", "add corp.internal left");
+    request_challenge(&running, "nginx", "add corp.internal left");
     commit(&running);
-    ask_proof(&running, "nginx", "remove corp.internal word");
+    request_challenge(&running, "nginx", "remove corp.internal word");
     commit(&running);
     assert_non_null(find(&running, HM_DNS_SCOPE_RECORDS, "corp.internal _acme-challenge"));
-    ask_proof(&running, "nginx", "remove corp.internal"); /* all remaining values */
+    request_challenge(&running, "nginx", "remove corp.internal"); /* all remaining values */
     commit(&running);
     assert_null(find(&running, HM_DNS_SCOPE_RECORDS, "corp.internal _acme-challenge"));
     stop(&running);
@@ -230,7 +231,7 @@ TEST(test_a_host_changes_nothing)
     running.ctx.requester = "host";
     for (size_t i = 0; i < HM_COUNT(changes); i++) {
         struct hm_buf body = {0};
-        ask_role(&running, changes[i], &body);
+        send_role_request(&running, changes[i], &body);
         expect_answer(&running, denied);
     }
     stop(&running);
@@ -248,7 +249,7 @@ TEST(test_a_host_can_check_an_import_but_not_commit_it)
         &(struct hm_dns_import_request){.zone = hm_bytes_of_text("corp.internal"),
                                         .names = {.items = &removal, .items_count = 1}},
         &body);
-    ask_role(&running, HM_DNS_REQUEST_CHECK_IMPORT, &body);
+    send_role_request(&running, HM_DNS_REQUEST_CHECK_IMPORT, &body);
     expect_answer(&running, "status=0 "); /* a write would be answered only after its commit */
     stop(&running);
 }
@@ -258,9 +259,9 @@ TEST(test_malformed_data_is_refused)
 {
     struct running running = {0};
     start_zone(&running, "");
-    ask_add(&running, "nap", 35, BYTES("\0\1\0\1\1a\1b\1c\0"));
+    request_add(&running, "nap", 35, BYTES("\0\1\0\1\1a\1b\1c\0"));
     expect_answer(&running, "the NAPTR data is malformed");
-    ask_add(&running, "key", 61, BYTES(""));
+    request_add(&running, "key", 61, BYTES(""));
     expect_answer(&running, "the OPENPGPKEY data is malformed");
     stop(&running);
 }
@@ -330,7 +331,7 @@ TEST(test_a_listing_merges_the_records_of_roles)
         hm_dns_names_request_write(&(struct hm_dns_names_request){hm_bytes_of_text("corp.internal"),
                                                                   hm_bytes_of_text(items[after])},
                                    &body);
-        ask_role(&running, HM_DNS_REQUEST_RECORDS, &body);
+        send_role_request(&running, HM_DNS_REQUEST_RECORDS, &body);
         assert_true(hm_dns_names_read(hm_buf_view(&running.ctx.body), &arena, &names));
         assert_int_equal(names.items_count, HM_COUNT(items) - 1 - after);
         for (size_t i = 0; i < names.items_count; i++) {
@@ -379,13 +380,13 @@ TEST(test_a_full_zone)
     complete(&running);
     expect(&running, "n9999.corp.internal", LDNS_RR_TYPE_A, 0,
            "n9999.corp.internal. 60 IN A 10.0.0.7");
-    ask_add(&running, "more", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    request_add(&running, "more", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
     expect_answer(&running, "has 10000 names with static records and has reached the limit");
     uint64_t writes = running.ctx.writes;
-    ask_add(&running, "n7", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    request_add(&running, "n7", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
     assert_int_equal(running.ctx.writes, writes + 1);
     /* Otherwise its certificate would expire. */
-    ask_proof(&running, "nginx", "add corp.internal word");
+    request_challenge(&running, "nginx", "add corp.internal word");
     assert_int_equal(running.ctx.writes, writes + 2);
     hm_buf_fini(&value);
     hm_arena_fini(&arena);
@@ -405,9 +406,9 @@ TEST(test_the_first_source_wins)
     expect(&running, "api.corp.internal", LDNS_RR_TYPE_CNAME, 0,
            "api.corp.internal. 60 IN CNAME web.corp.internal.");
     expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
-    ask_add(&running, "web", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    request_add(&running, "web", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
     expect_answer(&running, "web.corp.internal is a service of the cluster");
-    ask_add(&running, "api", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
+    request_add(&running, "api", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
     expect_answer(&running, "api.corp.internal has CNAME records in the zone's configuration");
 
     reload(&running, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}, "
@@ -503,9 +504,9 @@ TEST(test_a_refusal_is_no_conflict)
 {
     struct running running = {0};
     start_zone(&running, "");
-    ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
+    request_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
     commit(&running);
-    ask_add(&running, "db", HM_DNS_CNAME, BYTES("\x03web\x00"));
+    request_add(&running, "db", HM_DNS_CNAME, BYTES("\x03web\x00"));
     expect_answer(&running, "db.corp.internal has A records, and a CNAME cannot coexist");
     expect_answer(&running, "status=11 ");
     stop(&running);
@@ -601,13 +602,13 @@ TEST(test_why_agrees_with_the_answer)
         ", reverse: [10.0.0.0/8], records: ['*.dev 60 CNAME web', "
         "'api 60 CNAME web', 'web 60 MX 10 mx', 'old 60 DNAME dev', 'lab 60 NS ns.example.org.']");
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct hm_buf ask = {0};
-        hm_buf_printf(&ask, "{\"name\":\"%s\"", rows[i].name);
+        struct hm_buf request = {0};
+        hm_buf_printf(&request, "{\"name\":\"%s\"", rows[i].name);
         if (rows[i].type) {
-            hm_buf_printf(&ask, ",\"type\":\"%s\"", rows[i].type);
+            hm_buf_printf(&request, ",\"type\":\"%s\"", rows[i].type);
         }
-        hm_buf_append_text(&ask, "}");
-        ask_role(&running, HM_DNS_REQUEST_WHY, &ask);
+        hm_buf_append_text(&request, "}");
+        send_role_request(&running, HM_DNS_REQUEST_WHY, &request);
         expect_answer(&running, rows[i].source);
     }
     stop(&running);
@@ -618,13 +619,13 @@ TEST(test_why_agrees_with_the_answer)
 TEST(test_records_that_come_first)
 {
     struct running running = {0};
-    struct hm_buf ask = {0};
+    struct hm_buf request = {0};
     start_zone(&running, ", sources: [records, cluster], "
                          "records: ['web 60 A 10.9.9.9', 'old 60 DS 1 8 0 0c7']");
     assert_true(was_logged(&running, "record skipped"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 60 IN A 10.9.9.9");
-    hm_buf_append_text(&ask, "{\"name\":\"web.corp.internal\"}");
-    ask_role(&running, HM_DNS_REQUEST_WHY, &ask);
+    hm_buf_append_text(&request, "{\"name\":\"web.corp.internal\"}");
+    send_role_request(&running, HM_DNS_REQUEST_WHY, &request);
     expect_answer(&running, "\"holder\":\"records\"");
     stop(&running);
 }
@@ -672,7 +673,7 @@ TEST(test_wrong_records_of_a_file)
 }
 
 /* A zone that filters by tag is not served until its settings are committed. */
-TEST(test_shown_tags)
+TEST(test_tag_filter)
 {
     struct running running = {0};
     set_catalog();

@@ -108,7 +108,7 @@ static int dial(struct running *running, const char *ip, int type)
 static void send_query(int fd, const char *name, ldns_rr_type type, bool framed)
 {
     size_t size;
-    uint8_t *question = dns_question(&(struct dns_ask){name, type}, &size);
+    uint8_t *question = dns_build_query(&(struct dns_query_spec){name, type}, &size);
     uint8_t packet[600];
     hm_dns_put16(packet, (uint16_t)size);
     memcpy(packet + 2, question, size);
@@ -231,7 +231,8 @@ TEST(test_tcp_pipelining_and_pieces, set_up, tear_down)
         assert_int_equal(read_answer(fd), 2);
     }
     size_t size;
-    uint8_t *question = dns_question(&(struct dns_ask){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
+    uint8_t *question =
+        dns_build_query(&(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
     uint8_t length[2];
     hm_dns_put16(length, (uint16_t)size);
     for (size_t i = 0; i < size + 2; i++) {
@@ -558,7 +559,7 @@ static void start_again(struct running *running, const struct hm_module_io *io, 
 
 TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
 {
-    enum { ASKING = 32 }; /* so that each socket gets some, if there are several */
+    enum { CLIENTS = 32 }; /* so that each socket gets some, if there are several */
     struct running *running = *given;
     struct fd_store fd_store = {0};
     const struct hm_module_io io = {.context = &fd_store,
@@ -572,11 +573,11 @@ TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
     assert_false(hm_dns_server_holds(running->server));
     const unsigned threads[] = {4, 1}; /* more than before, and fewer */
     for (size_t t = 0; t < 2; t++) {
-        int requesting[ASKING];
+        int requesting[CLIENTS];
         start_again(running, &io, threads[t]);
         assert_int_equal(fd_store.count, 4 + 1);
         assert_true(hm_dns_server_holds(running->server));
-        for (size_t i = 0; i < ASKING; i++) {
+        for (size_t i = 0; i < CLIENTS; i++) {
             requesting[i] = dial(running, "127.0.0.1", SOCK_DGRAM);
             send_question(requesting[i], "web.corp.internal", false);
         }
@@ -585,7 +586,7 @@ TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
         assert_int_equal(recv(requesting[0], &(uint8_t){0}, 1, MSG_DONTWAIT), -1);
         struct hm_buf error = {0};
         assert_int_equal(hm_dns_server_release(running->server, &error), HM_OK);
-        for (size_t i = 0; i < ASKING; i++) {
+        for (size_t i = 0; i < CLIENTS; i++) {
             uint8_t packet[HM_DNS_UDP_MAX];
             assert_true(recv(requesting[i], packet, sizeof packet, 0) > HM_DNS_HEADER_SIZE);
             close(requesting[i]);
@@ -605,7 +606,7 @@ struct requester {
 };
 
 /* Sends queries in a loop, and counts those that get neither a response nor a refusal. */
-static void *ask_on(void *argument)
+static void *query_in_loop(void *argument)
 {
     struct requester *requester = argument;
     while (!__atomic_load_n(&requester->ends, __ATOMIC_ACQUIRE) && requester->lost == 0) {
@@ -621,19 +622,20 @@ static void *ask_on(void *argument)
  * it tries another server. */
 TEST(test_a_restart_delays_no_client, set_up, tear_down)
 {
-    enum { ASKERS = 3, RESTARTS = 300 };
+    enum { CLIENTS = 3, RESTARTS = 300 };
     struct running *running = *given;
-    struct requester requesters[ASKERS] = {0};
+    struct requester requesters[CLIENTS] = {0};
     unsigned lost = 0;
     start_on(running, "127.0.0.1", 60000);
-    for (size_t i = 0; i < ASKERS; i++) {
+    for (size_t i = 0; i < CLIENTS; i++) {
         requesters[i].fd = dial(running, "127.0.0.1", SOCK_DGRAM);
-        assert_int_equal(pthread_create(&requesters[i].thread, NULL, ask_on, &requesters[i]), 0);
+        assert_int_equal(pthread_create(&requesters[i].thread, NULL, query_in_loop, &requesters[i]),
+                         0);
     }
     for (unsigned i = 0; i < RESTARTS; i++) {
         start_again(running, NULL, 1 + i % 3);
     }
-    for (size_t i = 0; i < ASKERS; i++) {
+    for (size_t i = 0; i < CLIENTS; i++) {
         __atomic_store_n(&requesters[i].ends, true, __ATOMIC_RELEASE);
         assert_int_equal(pthread_join(requesters[i].thread, NULL), 0);
         close(requesters[i].fd);

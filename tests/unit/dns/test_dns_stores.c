@@ -184,21 +184,21 @@ static void normalize(const ldns_pkt *answer, ldns_rr_type type, struct hm_buf *
 }
 
 static void compare_answers(struct dns_fixture *fixture, struct hm_dns_map *other,
-                            const struct dns_ask *ask, const char *zone)
+                            const struct dns_query_spec *query, const char *zone)
 {
     struct hm_buf texts[2] = {{0}};
     const struct hm_dns_map *maps[] = {fixture->map, other};
     for (size_t i = 0; i < 2; i++) {
         fixture->answerer.map = maps[i];
-        ldns_pkt *answer = dns_asked(fixture, ask);
-        normalize(answer, ask->type, &texts[i]);
+        ldns_pkt *answer = dns_run_query(fixture, query);
+        normalize(answer, query->type, &texts[i]);
         ldns_pkt_free(answer);
     }
     if (!hm_bytes_equal(hm_buf_view(&texts[0]), hm_buf_view(&texts[1]))) {
-        char *type = ldns_rr_type2str(ask->type);
-        fprintf(stderr, "%s %s in zone\n%s\nfrom the map:\n%.*s\nfrom the image:\n%.*s", ask->name,
-                type, zone, (int)texts[0].size, (char *)texts[0].data, (int)texts[1].size,
-                (char *)texts[1].data);
+        char *type = ldns_rr_type2str(query->type);
+        fprintf(stderr, "%s %s in zone\n%s\nfrom the map:\n%.*s\nfrom the image:\n%.*s",
+                query->name, type, zone, (int)texts[0].size, (char *)texts[0].data,
+                (int)texts[1].size, (char *)texts[1].data);
         fail();
     }
     hm_buf_fini(&texts[0]);
@@ -223,10 +223,10 @@ TEST(test_both_stores_answer_alike)
         fill_map(&fixture, image);
         for (size_t q = 0; q < QUESTIONS; q++) {
             make_name(&random, name);
-            struct dns_ask ask = {hm_random_below(&random, 10) ? name : ZONE,
-                                  types[hm_random_below(&random, sizeof types / sizeof *types)],
-                                  .tcp = true};
-            compare_answers(&fixture, other, &ask, zone);
+            struct dns_query_spec query = {
+                hm_random_below(&random, 10) ? name : ZONE,
+                types[hm_random_below(&random, sizeof types / sizeof *types)], .tcp = true};
+            compare_answers(&fixture, other, &query, zone);
         }
         hm_dns_map_free(other);
         hm_dns_image_release(image);

@@ -55,8 +55,8 @@ struct message {
 static struct message make_message(bool answer)
 {
     size_t size;
-    uint8_t *wire =
-        dns_question(&(struct dns_ask){"web.corp.internal", LDNS_RR_TYPE_A, 0, 1232}, &size);
+    uint8_t *wire = dns_build_query(
+        &(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A, 0, 1232}, &size);
     struct message message = {.size = size};
     memcpy(message.bytes, wire, size);
     message.bytes[2] |= answer ? 0x80 : 0;
@@ -282,7 +282,7 @@ TEST(test_unsigned_request)
 }
 
 /* Returns the server's response to a signed query, verified by ldns. */
-static ldns_pkt *ask_signed(struct dns_fixture *fixture, const char *name, bool tcp)
+static ldns_pkt *query_signed(struct dns_fixture *fixture, const char *name, bool tcp)
 {
     ldns_pkt *packet =
         ldns_pkt_query_new(ldns_dname_new_frm_str(name), LDNS_RR_TYPE_A, LDNS_RR_CLASS_IN, LDNS_RD);
@@ -334,7 +334,7 @@ TEST(test_signed_query)
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         fixture.answerer.keys = rows[i].known ? keys : NULL;
-        ldns_pkt *answer = ask_signed(&fixture, rows[i].name, rows[i].tcp);
+        ldns_pkt *answer = query_signed(&fixture, rows[i].name, rows[i].tcp);
         assert_int_equal(ldns_pkt_get_rcode(answer), rows[i].rcode);
         assert_int_equal(ldns_pkt_ancount(answer), rows[i].answers);
         assert_int_equal(ldns_pkt_tc(answer), rows[i].truncated);

@@ -15,10 +15,10 @@ struct world {
     struct hm_dns_writer *writer;
     pthread_mutex_t gate;
     unsigned reported;  /* number of completion notices */
-    unsigned addresses; /* number of addresses that `look` found */
+    unsigned addresses; /* number of addresses that `read_addresses` found */
 };
 
-static void count_told(void *context)
+static void count_notification(void *context)
 {
     struct world *world = context;
     __atomic_add_fetch(&world->reported, 1, __ATOMIC_RELEASE);
@@ -38,7 +38,7 @@ static unsigned count_addresses(const struct world *world, const char *name)
     return node && node->set_count ? node->sets[0].count : 0;
 }
 
-static void look(void *argument)
+static void read_addresses(void *argument)
 {
     struct world *world = argument;
     world->addresses = count_addresses(world, "web.corp.internal");
@@ -52,7 +52,7 @@ static void start(struct world *world)
     pthread_mutex_init(&world->gate, NULL);
     world->writer = hm_dns_writer_new();
     hm_dns_map_hand_over(world->fixture.map);
-    hm_dns_writer_start(world->writer, count_told, world);
+    hm_dns_writer_start(world->writer, count_notification, world);
 }
 
 static void stop(struct world *world)
@@ -99,7 +99,7 @@ TEST(test_order)
     hm_dns_writer_run(world.writer, stand, &world);
     put(&world, "web.corp.internal", 1);
     put(&world, "web.corp.internal", 2);
-    hm_dns_writer_run(world.writer, look, &world);
+    hm_dns_writer_run(world.writer, read_addresses, &world);
     put(&world, "web.corp.internal", 3);
     expect_addresses(&world, "web.corp.internal", 0);
     pthread_mutex_unlock(&world.gate);

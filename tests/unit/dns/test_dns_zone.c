@@ -107,16 +107,18 @@ static bool see_vhost(void *context, const char *name, struct hm_name *service,
 }
 
 static bool shows_host(void *context, const struct hm_name *name,
-                       const struct hm_dns_shown_tags *shown)
+                       const struct hm_dns_tag_filter *tag_filter)
 {
     struct world *world = context;
     bool shows = false;
     for (const struct fact_host *at = world->hosts; at->name; at++) {
         struct hm_name tag = hm_name_of(at->tag ? at->tag : "");
-        shows = shows || (hm_name_is(name, at->name) && hm_dns_shows(shown, &tag, 1));
+        shows =
+            shows || (hm_name_is(name, at->name) && hm_dns_tag_filter_accepts(tag_filter, &tag, 1));
     }
     for (const struct fact_instance *at = world->instances; at->service; at++) {
-        shows = shows || (hm_name_is(name, at->host) && hm_dns_shows(shown, &at->tag, 1));
+        shows = shows ||
+                (hm_name_is(name, at->host) && hm_dns_tag_filter_accepts(tag_filter, &at->tag, 1));
     }
     return shows;
 }
@@ -180,7 +182,7 @@ static void expect(struct world *world, const char *name, ldns_rr_type type, con
 {
     urcu_qsbr_thread_online();
     world->fixture.answerer.rotation = 0;
-    ldns_pkt *packet = dns_asked(&world->fixture, &(struct dns_ask){name, type});
+    ldns_pkt *packet = dns_run_query(&world->fixture, &(struct dns_query_spec){name, type});
     urcu_qsbr_thread_offline();
     struct hm_buf got = {0};
     if (ldns_pkt_get_rcode(packet) != LDNS_RCODE_NOERROR) {
@@ -310,8 +312,8 @@ TEST(test_answers_are_limited_and_rotated)
     for (unsigned questions = 1; questions <= 4; questions++) {
         unsigned seen[21] = {0};
         for (unsigned round = 0; round < 1000 * questions; round++) {
-            ldns_pkt *packet =
-                dns_asked(&world.fixture, &(struct dns_ask){"web.corp.internal", LDNS_RR_TYPE_A});
+            ldns_pkt *packet = dns_run_query(
+                &world.fixture, &(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A});
             assert_int_equal(ldns_pkt_ancount(packet), 8);
             const ldns_rr *first = ldns_rr_list_rr(ldns_pkt_answer(packet), 0);
             seen[ldns_rdf_data(ldns_rr_rdf(first, 0))[3]] += round % questions == 0;
@@ -504,17 +506,17 @@ TEST(test_a_service_beyond_tcp)
     assert_true(hm_dns_targets_srv_set(&targets, &hosts, &settings, &set));
     struct hm_dns_name owner = dns_name("_big._tcp.corp.internal");
     assert_int_equal(hm_dns_map_put(fixture.map, fixture.zone, &owner, &set, 1), HM_OK);
-    struct dns_ask ask = {"_big._tcp.corp.internal", LDNS_RR_TYPE_SRV, .payload = 1232};
+    struct dns_query_spec query = {"_big._tcp.corp.internal", LDNS_RR_TYPE_SRV, .payload = 1232};
     ldns_pkt *packet;
     for (unsigned i = 0; i < 3; i++) { /* stable, for clients that use truncated responses */
-        packet = dns_asked(&fixture, &ask);
+        packet = dns_run_query(&fixture, &query);
         assert_true(ldns_pkt_tc(packet));
         assert_in_range(ldns_pkt_ancount(packet), 20, 40);
         assert_non_null(strstr(dns_rr_text(ldns_pkt_answer(packet), 0), "h0000.host"));
         ldns_pkt_free(packet);
     }
-    ask.tcp = true;
-    packet = dns_asked(&fixture, &ask);
+    query.tcp = true;
+    packet = dns_run_query(&fixture, &query);
     assert_false(ldns_pkt_tc(packet));
     assert_in_range(ldns_pkt_ancount(packet), 1000, 2999);
     ldns_pkt_free(packet);
@@ -525,7 +527,7 @@ TEST(test_a_service_beyond_tcp)
     assert_true(hm_dns_targets_srv_set(&targets, &hosts, &settings, &set));
     assert_int_equal(hm_dns_map_put(fixture.map, fixture.zone, &owner, &set, 1), HM_OK);
     fixture.answerer.rotation = 0;
-    packet = dns_asked(&fixture, &ask);
+    packet = dns_run_query(&fixture, &query);
     assert_int_equal(ldns_pkt_ancount(packet), 700);
     assert_int_equal(ldns_pkt_arcount(packet), 700); /* ldns does not count the OPT record */
     assert_string_equal(dns_rr_text(ldns_pkt_additional(packet), 699),
@@ -549,7 +551,8 @@ static void *read_on(void *argument)
 {
     struct reader *reader = argument;
     size_t size;
-    uint8_t *question = dns_question(&(struct dns_ask){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
+    uint8_t *question =
+        dns_build_query(&(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
     uint8_t out[HM_DNS_UDP_DEFAULT];
     urcu_qsbr_register_thread();
     while (!__atomic_load_n(reader->stop, __ATOMIC_ACQUIRE) || reader->answers == 0) {
@@ -656,7 +659,8 @@ TEST(test_names_of_consul)
  * the address. A host that takes the same name does not receive the clients. */
 TEST(test_addresses_that_services_have_of_their_own)
 {
-    struct hm_dns_shown_tags shown = {.limited = true, .count = 1, .tags = {hm_name_of("public")}};
+    struct hm_dns_tag_filter tag_filter = {
+        .limited = true, .count = 1, .tags = {hm_name_of("public")}};
     struct world world = {
         .hosts = {{"h1", {"10.0.0.1"}, NULL}, {"at-10-0-0-7", {"10.0.0.66"}, "public"}},
         .instances = {{"web", "h1", "10.0.0.1:80", 1},
@@ -666,7 +670,7 @@ TEST(test_addresses_that_services_have_of_their_own)
     };
     struct hm_dns_zone_config zones[] = {zone_defaults("corp.internal"),
                                          zone_defaults("example.com")};
-    zones[1].shown = shown;
+    zones[1].tag_filter = tag_filter;
     start(&world, zones, 2);
     change_service(&world, "web");
     change_service(&world, "bad");
@@ -711,7 +715,7 @@ TEST(test_zone_that_shows_tags)
                                          zone_defaults("example.com")};
     zones[0].settings.reverse = &internal;
     zones[0].settings.reverse_count = 1;
-    zones[1].shown = (struct hm_dns_shown_tags){true, 1, {hm_name_of("public")}};
+    zones[1].tag_filter = (struct hm_dns_tag_filter){true, 1, {hm_name_of("public")}};
     zones[1].consul = true;
     start(&world, zones, 2);
     change_service(&world, "web");

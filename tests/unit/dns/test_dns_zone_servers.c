@@ -81,7 +81,7 @@ TEST(test_zones_of_others_cost_nothing)
 
 /* Another dns node records thousands of zones, many per event. This node scans all records to
  * decide whether it must write, and must not repeat the scan for each zone. */
-TEST(test_many_servers_are_looked_at_together)
+TEST(test_many_servers_are_scanned_in_one_batch)
 {
     struct running running = {0};
     char key[32];
@@ -140,26 +140,26 @@ TEST(test_servers_delay_no_settings)
 
 /* Requests the deletion of a zone, and checks the reply. `answer` is NULL if no reply is
  * expected yet. */
-static void ask_to_forget(struct running *running, const char *zone, bool now, const char *answer)
+static void request_forget(struct running *running, const char *zone, bool now, const char *answer)
 {
     struct hm_buf body = {0};
     hm_dns_zone_operation_write(&(struct hm_dns_zone_operation){.zone = hm_bytes_of_text(zone),
                                                                 .now = now,
                                                                 .timeout_ms = 4000},
                                 &body);
-    ask_role(running, HM_DNS_REQUEST_FORGET, &body);
+    send_role_request(running, HM_DNS_REQUEST_FORGET, &body);
     hm_put_u8(&running->ctx.answer, 0);
-    const char *said = (const char *)running->ctx.answer.data;
-    if (answer ? !strstr(said, answer) : said[0] != '\0') {
-        fail_msg("not %s but %s", answer ? answer : "silent", said);
+    const char *reply_text = (const char *)running->ctx.answer.data;
+    if (answer ? !strstr(reply_text, answer) : reply_text[0] != '\0') {
+        fail_msg("not %s but %s", answer ? answer : "silent", reply_text);
     }
 }
 
-static void ask_zones(struct running *running, const char *after)
+static void request_zones(struct running *running, const char *after)
 {
     struct hm_buf body = {0};
     hm_dns_zones_request_write(&(struct hm_dns_zones_request){hm_bytes_of_text(after)}, &body);
-    ask_role(running, HM_DNS_REQUEST_ZONES, &body);
+    send_role_request(running, HM_DNS_REQUEST_ZONES, &body);
 }
 
 static void expect_answer(struct running *running, const char *answer)
@@ -185,22 +185,22 @@ TEST(test_a_zone_that_no_server_configures_is_removed)
     put_consumer(&running, 3, "d3", "dns", true);
     put_namer(&running, "lab.internal d2");
     put_namer(&running, "lab.internal d3");
-    ask_to_forget(&running, "lab.internal", true, "not loaded the cluster's zones yet");
+    request_forget(&running, "lab.internal", true, "not loaded the cluster's zones yet");
     complete(&running);
     /* The node's own zone cannot be deleted, either before or after the node is recorded as its
      * server. */
-    ask_to_forget(&running, "corp.internal", true, "still configured on D1");
+    request_forget(&running, "corp.internal", true, "still configured on D1");
     commit(&running);
-    ask_to_forget(&running, "corp.internal", true, "still configured on d1");
-    ask_to_forget(&running, "lab.internal", true, "zone lab.internal is still configured on d2.");
-    ask_to_forget(&running, "lab", true, "zone lab does not exist");
-    ask_zones(&running, "");
+    request_forget(&running, "corp.internal", true, "still configured on d1");
+    request_forget(&running, "lab.internal", true, "zone lab.internal is still configured on d2.");
+    request_forget(&running, "lab", true, "zone lab does not exist");
+    request_zones(&running, "");
     expect_answer(&running, "zone=\"lab.internal\" index=2 zone_servers=[ node=\"d2\" failed=no; "
                             "node=\"d3\" failed=yes ]");
     /* d2 fails, and is back before the write is decided. */
     put_consumer(&running, 2, "d2", "dns", true);
-    ask_to_forget(&running, "lab.internal", false, "d2, d3 had the zone configured and failed");
-    ask_to_forget(&running, "lab.internal", true, NULL);
+    request_forget(&running, "lab.internal", false, "d2, d3 had the zone configured and failed");
+    request_forget(&running, "lab.internal", true, NULL);
     assert_int_equal(running.ctx.deadline, 5000);
     put_consumer(&running, 2, "d2", "dns", false);
     assert_int_equal(decide(&running), HM_CONFLICT);
@@ -208,11 +208,11 @@ TEST(test_a_zone_that_no_server_configures_is_removed)
     assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
     /* Without a quorum, the command does not wait for the commit. */
     put_consumer(&running, 2, "d2", "dns", true);
-    ask_to_forget(&running, "lab.internal", true, NULL);
+    request_forget(&running, "lab.internal", true, NULL);
     struct hm_reply expired = {.status = HM_NO_QUORUM};
     hm_module.written(&running.ctx, running.ctx.writes, &expired);
     expect_answer(&running, "cannot confirm");
-    ask_to_forget(&running, "lab.internal", true, NULL);
+    request_forget(&running, "lab.internal", true, NULL);
     commit(&running);
     expect_answer(&running, "status=0");
     assert_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
@@ -221,13 +221,13 @@ TEST(test_a_zone_that_no_server_configures_is_removed)
     assert_null(find(&running, HM_SCOPE_VHOSTS_ALLOW, "lab.internal a"));
     assert_non_null(find(&running, HM_SCOPE_VHOSTS_ALLOW, "corp.internal a"));
     assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "corp.internal"));
-    ask_to_forget(&running, "lab.internal", true, "zone lab.internal does not exist");
+    request_forget(&running, "lab.internal", true, "zone lab.internal does not exist");
     /* The number of pending commands is limited. */
     for (size_t i = 0; i < 128; i++) {
         put_zone(&running, "lab.internal", 9, NULL);
-        ask_to_forget(&running, "lab.internal", true, NULL);
+        request_forget(&running, "lab.internal", true, NULL);
     }
-    ask_to_forget(&running, "lab.internal", true, "too many commands");
+    request_forget(&running, "lab.internal", true, "too many commands");
     stop(&running);
 }
 
@@ -274,10 +274,10 @@ TEST(test_any_number_of_records_goes_with_a_zone)
     }
     complete(&running);
     commit(&running); /* d1's own server record */
-    ask_to_forget(&running, "lab.internal", false,
-                  " and 592 others had the zone configured and failed");
+    request_forget(&running, "lab.internal", false,
+                   " and 592 others had the zone configured and failed");
     size_t before = running.ctx.writes;
-    ask_to_forget(&running, "lab.internal", true, NULL);
+    request_forget(&running, "lab.internal", true, NULL);
     commit(&running);
     /* A conflict is detected between two writes, and the zone is still intact at that point. */
     put_consumer(&running, 2, "a-name-that-is-not-as-short-as-it-could-be-0599", "dns", false);
@@ -285,12 +285,12 @@ TEST(test_any_number_of_records_goes_with_a_zone)
     expect_answer(&running, "still configured on a-name-that-is-not-as-short-as-it-could-be-0599");
     assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
     assert_int_equal(count_scope(&running, HM_SCOPE_VHOSTS_ALLOW), 40);
-    ask_to_forget(&running, "lab.internal", true,
-                  "configured on a-name-that-is-not-as-short-as-it-");
+    request_forget(&running, "lab.internal", true,
+                   "configured on a-name-that-is-not-as-short-as-it-");
     put_consumer(&running, 2, "a-name-that-is-not-as-short-as-it-could-be-0599", "dns", true);
     put_failed(&running, 0, 600);
     before = running.ctx.writes;
-    ask_to_forget(&running, "lab.internal", true, NULL);
+    request_forget(&running, "lab.internal", true, NULL);
     for (int i = 0; i < 3; i++) {
         assert_int_equal(running.ctx.writes - before, i + 1);
         commit(&running);
@@ -311,7 +311,7 @@ TEST(test_a_view_that_lags_repeats_nothing)
     put_zone(&running, "lab.internal", 9, NULL);
     put_failed(&running, 0, 300);
     complete(&running);
-    ask_to_forget(&running, "lab.internal", true, NULL);
+    request_forget(&running, "lab.internal", true, NULL);
     size_t before = running.ctx.writes;
     struct hm_reply taken = {.status = HM_OK, .index = running.ctx.index + 1 + 45};
     hm_module.written(&running.ctx, running.ctx.writes, &taken);
@@ -347,10 +347,10 @@ TEST(test_a_zone_with_an_endless_name)
     put_consumer(&running, 2, "d2", "dns", true);
     put_namer(&running, zone_server);
     complete(&running);
-    ask_to_forget(&running, zone, false, "zz (log index 1) is not configured");
+    request_forget(&running, zone, false, "zz (log index 1) is not configured");
     expect_answer(&running, "d2 had the zone configured and failed");
     put_consumer(&running, 2, "d2", "dns", false);
-    ask_to_forget(&running, zone, true, "zz is still configured on d2.");
+    request_forget(&running, zone, true, "zz is still configured on d2.");
     stop(&running);
 }
 
@@ -367,10 +367,10 @@ TEST(test_zones_come_in_pages)
     put_zone(&running, "lab.internal", 9, NULL);
     put_failed(&running, 0, 300);
     complete(&running);
-    ask_zones(&running, "");
+    request_zones(&running, "");
     expect_answer(&running, " ] more=44; zone=\"z000.internal\"");
     expect_answer(&running, " ] more=yes");
-    ask_zones(&running, "z127.internal");
+    request_zones(&running, "z127.internal");
     expect_answer(&running, "zones=[ zone=\"z128.internal\"");
     expect_answer(&running, "more=0 ] more=no");
     stop(&running);

@@ -403,12 +403,12 @@ TEST(test_most_answers)
 /* ---- compact denial ---- */
 
 /* Returns the response to an A query that requests signatures. */
-static ldns_pkt *ask_signed(struct dns_fixture *fixture, const char *name, bool tcp)
+static ldns_pkt *query_signed(struct dns_fixture *fixture, const char *name, bool tcp)
 {
     size_t size;
     ldns_pkt *answer;
     uint8_t *question =
-        dns_question(&(struct dns_ask){name, LDNS_RR_TYPE_A, .payload = 1232}, &size);
+        dns_build_query(&(struct dns_query_spec){name, LDNS_RR_TYPE_A, .payload = 1232}, &size);
     question[size - 4] = 0x80; /* the DO bit */
     size = hm_dns_answer(&fixture->answerer, (struct hm_bytes){question, size}, tcp, fixture->out)
                .size;
@@ -421,7 +421,7 @@ static ldns_pkt *ask_signed(struct dns_fixture *fixture, const char *name, bool 
 static void expect_denied(struct dns_fixture *fixture, const char *name, const char *types)
 {
     char expected[200];
-    ldns_pkt *answer = ask_signed(fixture, name, false);
+    ldns_pkt *answer = query_signed(fixture, name, false);
     ldns_rr_list *authority = ldns_pkt_authority(answer);
     ldns_rr_list *all = dnssec_zone_records(hm_dns_zone_signed(fixture->zone));
     assert_int_equal(ldns_pkt_get_rcode(answer), LDNS_RCODE_NOERROR);
@@ -476,7 +476,7 @@ TEST(test_compact_denial)
             ldns_pkt_free(answer);
             *allowance =
                 (struct hm_dnssec_allowance){hm_dns_time_ms() / 1000, HM_DNSSEC_ONLINE_MAX};
-            answer = ask_signed(&fixture, "none.corp.internal", tcp);
+            answer = query_signed(&fixture, "none.corp.internal", tcp);
         } while (allowance->count != HM_DNSSEC_ONLINE_MAX);
         assert_int_equal(ldns_pkt_tc(answer), !tcp);
         assert_int_equal(ldns_pkt_get_rcode(answer),
@@ -502,8 +502,8 @@ TEST(test_denial_after_glue)
     struct hm_dnssec_signer signer = dnssec_zone_signer(1);
     struct hm_dns_image *plain = dnssec_zone_read(zone_text);
     struct hm_dns_image *zone = hm_dnssec_sign_zone(&signer, plain, NULL, NULL);
-    uint8_t *wire =
-        dns_question(&(struct dns_ask){"lb.corp.internal", LDNS_RR_TYPE_A, .payload = 4096}, &size);
+    uint8_t *wire = dns_build_query(
+        &(struct dns_query_spec){"lb.corp.internal", LDNS_RR_TYPE_A, .payload = 4096}, &size);
     struct hm_bytes packet = {wire, size};
     wire[size - 4] = 0x80; /* the DO bit */
     assert_true(hm_dns_query_read(packet, &query));

@@ -86,16 +86,16 @@ static const struct question questions[] = {
 /* Cached across queries, as in a server thread. */
 static struct hm_nsec3_hashes hashes;
 
-static ldns_pkt *ask(const struct hm_dns_image *zone, const struct question *question,
-                     bool dnssec_ok)
+static ldns_pkt *send_query(const struct hm_dns_image *zone, const struct question *question,
+                            bool dnssec_ok)
 {
     size_t size;
     uint8_t out[HM_DNS_UDP_MAX];
     struct hm_dns_query query;
     struct hm_dns_reply reply;
     ldns_pkt *answer;
-    uint8_t *wire =
-        dns_question(&(struct dns_ask){question->name, question->type, .payload = 1232}, &size);
+    uint8_t *wire = dns_build_query(
+        &(struct dns_query_spec){question->name, question->type, .payload = 1232}, &size);
     struct hm_bytes packet = {wire, size};
     wire[size - 4] = dnssec_ok ? 0x80 : 0;
     assert_true(hm_dns_query_read(packet, &query));
@@ -140,7 +140,7 @@ TEST(test_answers_of_the_rfc)
     struct hm_dns_image *zone = dnssec_zone_read(zone_text);
     for (size_t i = 0; i < sizeof questions / sizeof *questions; i++) {
         for (int dnssec_ok = 0; dnssec_ok < 2; dnssec_ok++) {
-            ldns_pkt *answer = ask(zone, &questions[i], dnssec_ok);
+            ldns_pkt *answer = send_query(zone, &questions[i], dnssec_ok);
             assert_int_equal(ldns_pkt_get_rcode(answer), questions[i].rcode);
             expect_proofs(answer, dnssec_ok ? questions[i].proofs : "");
             ldns_pkt_free(answer);
@@ -165,7 +165,7 @@ TEST(test_too_many_rounds)
     struct hm_dns_image *zone = dnssec_zone_read((const char *)text.data);
     hm_buf_fini(&text);
     assert_int_equal(hm_nsec3_rounds(hm_nsec3_parameters(zone)), 151);
-    ldns_pkt *answer = ask(zone, &questions[0], true);
+    ldns_pkt *answer = send_query(zone, &questions[0], true);
     assert_int_equal(ldns_pkt_get_rcode(answer), LDNS_RCODE_NXDOMAIN);
     expect_proofs(answer, "t644");
     ldns_pkt_free(answer);
@@ -187,7 +187,7 @@ TEST(test_two_chains)
     hm_put_u8(&text, 0);
     struct hm_dns_image *zone = dnssec_zone_read((const char *)text.data);
     for (size_t i = 0; i < sizeof questions / sizeof *questions; i++) {
-        ldns_pkt *answer = ask(zone, &questions[i], true);
+        ldns_pkt *answer = send_query(zone, &questions[i], true);
         expect_proofs(answer, questions[i].proofs);
         ldns_pkt_free(answer);
     }

@@ -74,7 +74,7 @@ TEST(test_swim)
             hm_swim_refused(&swim, now, &target);
             break;
         case 1:
-            hm_swim_look(&swim, now, &target);
+            hm_swim_probe_now(&swim, now, &target);
             break;
         case 2:
             hm_swim_inquire(&swim, now, &about);
@@ -164,12 +164,12 @@ TEST(test_partial_view)
         struct hm_peer one = peer_of(below(PEERS));
         struct hm_peer other = peer_of(below(PEERS));
         struct hm_member members[2] = {{.id = one.id}, {.id = peer_of(below(PEERS)).id}};
-        struct hm_message tell = {.kind = HM_MSG_neighbors_reply,
-                                  .neighbors_reply = {.ring = (uint8_t)below(9),
-                                                      .forward = below(2),
-                                                      .position = slice.position + below(3),
-                                                      .members = members,
-                                                      .members_count = (uint32_t)below(3)}};
+        struct hm_message reply = {.kind = HM_MSG_neighbors_reply,
+                                   .neighbors_reply = {.ring = (uint8_t)below(9),
+                                                       .forward = below(2),
+                                                       .position = slice.position + below(3),
+                                                       .members = members,
+                                                       .members_count = (uint32_t)below(3)}};
         now = pass(now);
         switch (below(60) ? 1 + below(5) : 0) {
         case 0:
@@ -186,7 +186,7 @@ TEST(test_partial_view)
             hm_partial_view_reach(&slice, now, slice.position + below(2));
             break;
         default:
-            hm_partial_view_input(&slice, now, &other, &tell);
+            hm_partial_view_input(&slice, now, &other, &reply);
         }
         hm_partial_view_tick(&slice, now);
         while (hm_outbox_pop(&slice.outbox, &effect)) {

@@ -82,7 +82,7 @@ static int end(void **state)
     return 0;
 }
 
-static void note_asked(struct world *world)
+static void record_probe_requests(struct world *world)
 {
     struct hm_effect effect;
     while (hm_outbox_pop(&world->verdict.outbox, &effect)) {
@@ -99,7 +99,7 @@ static void pass(struct world *world, hm_ms duration)
 {
     for (hm_ms end = world->now + duration; world->now < end; world->now++) {
         hm_failure_decision_tick(&world->verdict, world->now);
-        note_asked(world);
+        record_probe_requests(world);
     }
 }
 
@@ -110,7 +110,7 @@ static void doubt(struct world *world, size_t from, size_t target)
     message.suspect.target = peer_of(target).id;
     message.suspect.by = peer.id;
     hm_failure_decision_input(&world->verdict, world->now, &peer, &message);
-    note_asked(world);
+    record_probe_requests(world);
 }
 
 static void report(struct world *world, size_t from, size_t target, bool gone)
@@ -120,7 +120,7 @@ static void report(struct world *world, size_t from, size_t target, bool gone)
     message.report.target = peer_of(target).id;
     message.report.gone = gone;
     hm_failure_decision_input(&world->verdict, world->now, &peer, &message);
-    note_asked(world);
+    record_probe_requests(world);
 }
 
 static size_t gone(struct world *world)
@@ -302,7 +302,7 @@ TEST(test_the_leader_probes_for_a_crash_when_the_grace_period_starts, begin, end
         report(world, i, 20, true);
     }
     assert_int_equal(gone(world), 0);
-    note_asked(world);
+    record_probe_requests(world);
     assert_int_equal(world->requested[20][20], 1);
     hm_failure_decision_deny_grace(&world->verdict, world->now, &target.id);
     assert_int_equal(gone(world), 1);

@@ -191,9 +191,10 @@ TEST(test_the_log_ends_what_was_never_seen)
     hm_lite_leases_fini(&leases);
 }
 
-/* Returns the address at which a client is served if it sends from `from` and advertises `said`
- * (NULL: no address), or "no" if it is rejected. The lease holder is at 10.0.0.1. */
-static const char *served_at(const char *from, const char *said, char text[HM_ADDR_TEXT_BYTES])
+/* Returns the address at which a client is served if it sends from `from` and advertises
+ * `advertised` (NULL: no address), or "no" if it is rejected. The lease holder is at 10.0.0.1. */
+static const char *served_at(const char *from, const char *advertised,
+                             char text[HM_ADDR_TEXT_BYTES])
 {
     struct hm_lite_leases leases;
     struct hm_address addresses[1] = {0};
@@ -204,10 +205,10 @@ static const char *served_at(const char *from, const char *said, char text[HM_AD
     struct hm_arena arena = {0};
     assert_true(hm_addr_parse("10.0.0.1", 9610, &self.addr));
     assert_true(hm_addr_parse(from, 4000, &device.addr));
-    assert_true(!said || hm_addr_parse(said, 0, &addresses[0].addr));
-    hm_message_encode(
-        &config, &(struct hm_message){.kind = HM_MSG_host_config,
-                                      .host_config = {addresses, said != NULL, NULL, 0, NULL, 0}});
+    assert_true(!advertised || hm_addr_parse(advertised, 0, &addresses[0].addr));
+    hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config,
+                                                    .host_config = {addresses, advertised != NULL,
+                                                                    NULL, 0, NULL, 0}});
     hm_lite_leases_init(&leases, &self.id, 1, version_of, NULL);
     hm_lite_leases_set_candidates(&leases, 0, &self, 1);
     struct hm_message alive = {.kind = HM_MSG_keepalive,

@@ -341,7 +341,7 @@ static void lite_receives(struct world *world, size_t number, const struct hm_me
 
 /* ---- time ---- */
 
-static void look(struct world *world)
+static void observe_lite_hosts(struct world *world)
 {
     for (size_t i = 0; i < LITES; i++) {
         struct lite *lite = &world->lites[i];
@@ -391,7 +391,7 @@ static void step(struct world *world)
             drain(world, i);
         }
     }
-    look(world);
+    observe_lite_hosts(world);
 }
 
 static void run_for(struct world *world, hm_ms duration)
@@ -713,7 +713,7 @@ static size_t pushes_of(struct hm_lite_leases *leases, struct hm_keepalive_reply
 }
 
 /* Returns the version of the only host in these tests. */
-static struct hm_version version_told(void *context, const struct hm_id *id)
+static struct hm_version host_version(void *context, const struct hm_id *id)
 {
     (void)id;
     return *(const struct hm_version *)context;
@@ -740,7 +740,7 @@ TEST(test_few_wait_for_the_log)
 {
     struct hm_lite_leases leases;
     struct hm_peer self = net_peer(0);
-    hm_lite_leases_init(&leases, &self.id, 1, version_told, &(struct hm_version){0});
+    hm_lite_leases_init(&leases, &self.id, 1, host_version, &(struct hm_version){0});
     hm_lite_leases_set_candidates(&leases, 0, &self, 1);
     for (size_t i = 1; i <= 4096; i++) {
         assert_int_equal(keep_new(&leases, i), HM_OK);
@@ -767,7 +767,7 @@ static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
     struct hm_peer from = net_peer(HOLDERS);
     struct hm_lite record = {.id = from.id, .name = hm_name_of("cam"), .lease_holder = self.id};
     hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config});
-    hm_lite_leases_init(&leases, &self.id, 1, version_told, &known);
+    hm_lite_leases_init(&leases, &self.id, 1, host_version, &known);
     hm_lite_leases_set_candidates(&leases, 0, &self, 1);
     struct hm_message alive = {.kind = HM_MSG_keepalive,
                                .keepalive = {.call = 1,
@@ -819,7 +819,7 @@ TEST(test_what_was_pushed_before_a_fall_ends)
     hm_message_encode(&config, &(struct hm_message){.kind = HM_MSG_host_config,
                                                     .host_config = {&own, 1, NULL, 0, NULL, 0}});
     struct hm_host_state state = {from.id, {1, 2}, hm_buf_view(&config)};
-    hm_lite_leases_init(&leases, &self.id, 1, version_told, &state.version);
+    hm_lite_leases_init(&leases, &self.id, 1, host_version, &state.version);
     hm_lite_leases_set_candidates(&leases, 0, &self, 1);
     hm_lite_leases_recorded(&leases, 1, &record, &state.version);
     hm_lite_leases_adopt(&leases, 1, &state, &state.version);
@@ -863,7 +863,7 @@ TEST(test_the_load_is_even_and_only_a_lost_share_moves)
     static struct hm_id second[IDS];
     size_t share[CANDIDATES] = {0};
     struct hm_id self = net_peer(0).id;
-    hm_lite_leases_init(&leases, &self, 1, version_told, &(struct hm_version){0});
+    hm_lite_leases_init(&leases, &self, 1, host_version, &(struct hm_version){0});
     for (size_t i = 0; i < CANDIDATES; i++) {
         peers[i] = net_peer(i);
     }

@@ -22,7 +22,7 @@ struct world {
     uint64_t position;
     hm_ms now;
     size_t lost; /* number of "lost" notices */
-    size_t asks;
+    size_t query_count;
     bool silent;                /* neighbours do not answer */
     struct hm_message reported; /* the reply that is held back meanwhile */
     struct hm_peer reporter;
@@ -114,20 +114,20 @@ static void change(struct world *world, uint32_t i)
 
 /* Replies as the neighbor, from the current rings. */
 static void answer(struct world *world, const struct hm_peer *neighbour,
-                   const struct hm_neighbors_query *ask)
+                   const struct hm_neighbors_query *query)
 {
     uint32_t beyond[HM_RINGS_DEPTH];
-    size_t count = hm_rings_beside(&world->rings, ask->ring, &neighbour->id, ask->forward, beyond,
-                                   HM_RINGS_DEPTH);
-    assert_int_equal(ask->position, world->position);
+    size_t count = hm_rings_beside(&world->rings, query->ring, &neighbour->id, query->forward,
+                                   beyond, HM_RINGS_DEPTH);
+    assert_int_equal(query->position, world->position);
     for (size_t i = 0; i < count; i++) {
         world->members[i].id = world->all[beyond[i]].id;
         world->members[i].addr = world->all[beyond[i]].addr;
     }
     world->reporter = *neighbour;
     world->reported = (struct hm_message){.kind = HM_MSG_neighbors_reply};
-    world->reported.neighbors_reply = (struct hm_neighbors_reply){.ring = ask->ring,
-                                                                  .forward = ask->forward,
+    world->reported.neighbors_reply = (struct hm_neighbors_reply){.ring = query->ring,
+                                                                  .forward = query->forward,
                                                                   .position = world->position,
                                                                   .members = world->members,
                                                                   .members_count = (uint32_t)count};
@@ -141,17 +141,17 @@ static void tick(struct world *world)
     hm_partial_view_tick(&world->slice, world->now);
     while (hm_outbox_pop(&world->slice.outbox, &effect)) {
         struct hm_arena arena = {0};
-        struct hm_message ask;
+        struct hm_message query;
         if (effect.kind == HM_EFFECT_NOTIFY) {
             assert_int_equal(effect.notice, HM_PARTIAL_VIEW_LOST);
             world->lost++;
             continue;
         }
-        world->asks++;
+        world->query_count++;
         assert_int_equal(
-            hm_message_decode_only(effect.message, HM_MSG_neighbors_query, &arena, &ask), HM_OK);
+            hm_message_decode_only(effect.message, HM_MSG_neighbors_query, &arena, &query), HM_OK);
         struct hm_peer neighbour = effect.peer;
-        struct hm_neighbors_query question = ask.neighbors_query;
+        struct hm_neighbors_query question = query.neighbors_query;
         if (!world->silent) {
             answer(world, &neighbour, &question);
         }
@@ -208,7 +208,7 @@ TEST(test_unresponsive_neighbours_are_given_up)
         assert_true(i < 10);
         tick(world);
     }
-    assert_true(world->asks >= 3);
+    assert_true(world->query_count >= 3);
     assert_true(world->now < 1000);
     end(world);
 }
@@ -226,13 +226,13 @@ TEST(test_answers_from_the_future_wait)
     /* The next member on the ring leaves. The replying neighbor already knows this and this node
      * does not, so the reply lists the member after it. */
     struct hm_member member = {.id = world->all[beyond[1]].id, .addr = world->all[beyond[1]].addr};
-    struct hm_message tell = {.kind = HM_MSG_neighbors_reply,
-                              .neighbors_reply = {.ring = 1,
-                                                  .forward = true,
-                                                  .position = world->position + 1,
-                                                  .members = &member,
-                                                  .members_count = 1}};
-    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
+    struct hm_message reply = {.kind = HM_MSG_neighbors_reply,
+                               .neighbors_reply = {.ring = 1,
+                                                   .forward = true,
+                                                   .position = world->position + 1,
+                                                   .members = &member,
+                                                   .members_count = 1}};
+    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &reply));
     assert_false(check(world));
     assert_true(hm_partial_view_holds(&world->slice, &member.id));
     change(world, beyond[0]);
@@ -241,12 +241,12 @@ TEST(test_answers_from_the_future_wait)
     assert_int_equal(hm_partial_view_beside(&world->slice, 1, true, now), 2);
     /* A reply that is outdated, or comes from the wrong peer, is ignored. */
     hm_partial_view_leave(&world->slice, world->now, &member.id);
-    tell.neighbors_reply.position = world->position - 1;
-    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
-    tell.neighbors_reply.position = world->position;
-    assert_false(hm_partial_view_input(&world->slice, world->now, &world->all[SELF], &tell));
-    tell.neighbors_reply.ring = RINGS;
-    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &tell));
+    reply.neighbors_reply.position = world->position - 1;
+    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &reply));
+    reply.neighbors_reply.position = world->position;
+    assert_false(hm_partial_view_input(&world->slice, world->now, &world->all[SELF], &reply));
+    reply.neighbors_reply.ring = RINGS;
+    assert_false(hm_partial_view_input(&world->slice, world->now, &ahead[1], &reply));
     /* An epoch event arrives through both feeds. */
     assert_false(hm_partial_view_reach(&world->slice, world->now, world->position - 1));
     assert_int_equal(world->slice.position, world->position);

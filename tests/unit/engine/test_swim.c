@@ -604,7 +604,7 @@ TEST(test_a_node_that_is_slow_keeps_probing)
     end(world);
 }
 
-static void tell_stopping(struct world *world, size_t who)
+static void announce_stopping(struct world *world, size_t who)
 {
     struct hm_message message = {.kind = HM_MSG_stopping};
     struct hm_peer self = net_peer(who);
@@ -623,7 +623,7 @@ TEST(test_stopping_refused_keeps_the_grace)
 {
     struct world *world = found(4, 0);
     run(world, 5000);
-    tell_stopping(world, 7);
+    announce_stopping(world, 7);
     kill(world, 7, true);
     run(world, 25000);
     assert_int_equal(reports_in_all(world), 0);
@@ -634,7 +634,7 @@ TEST(test_stopping_refused_keeps_the_grace)
     assert_int_equal(hm_swim_state(&world->nodes[6].swim, &id), HM_SWIM_STATE_ALIVE);
     assert_true(hm_swim_incarnation(&world->nodes[6].swim, &id) == BOOT(2));
 
-    tell_stopping(world, 7); /* and this time it does not come back */
+    announce_stopping(world, 7); /* and this time it does not come back */
     kill(world, 7, true);
     run(world, 29000);
     assert_int_equal(reports_in_all(world), 0);
@@ -647,7 +647,7 @@ TEST(test_a_stopping_node_times_out_quickly)
 {
     struct world *world = found(5, 0);
     run(world, 5000);
-    tell_stopping(world, 7);
+    announce_stopping(world, 7);
     kill(world, 7, false);
     run(world, 1900);
     assert_int_equal(reports_in_all(world), 0);
@@ -660,7 +660,7 @@ TEST(test_a_report_is_retracted)
 {
     struct world *world = found(6, 0);
     run(world, 5000);
-    tell_stopping(world, 9); /* a false claim: the node keeps running */
+    announce_stopping(world, 9); /* a false claim: the node keeps running */
     run(world, 11000);
     kill(world, 9, true);
     run(world, 5000);
@@ -683,7 +683,7 @@ TEST(test_forged_refusals_do_not_vote)
     }
     kill(world, 1, false); /* forged connection resets while acks are late */
     for (unsigned i = 0; i < 12; i++) {
-        hm_swim_look(&world->nodes[0].swim, world->net.now, &id);
+        hm_swim_probe_now(&world->nodes[0].swim, world->net.now, &id);
         run(world, 10);
     }
     assert_int_equal(reports_in_all(world), 0);

@@ -42,7 +42,7 @@ static hm_ms gone_after_refusals(hm_ms answer_ms, hm_ms refused_from, bool dies)
             hm_arena_fini(&arena);
         }
         if (now >= refused_from && now % 7 == 0) { /* forged resets of connections */
-            hm_swim_look(&swim, now, &subject.id);
+            hm_swim_probe_now(&swim, now, &subject.id);
             hm_swim_refused(&swim, now, &subject.id);
         }
     }
@@ -83,7 +83,7 @@ static hm_ms time_to_report(hm_ms answer_ms, hm_ms every_ms, bool is_refused)
             ack_at = HM_NEVER;
         }
         if (now >= fails_at && now % every_ms == 0) {
-            (is_refused ? hm_swim_refused : hm_swim_look)(&swim, now, &subject.id);
+            (is_refused ? hm_swim_refused : hm_swim_probe_now)(&swim, now, &subject.id);
         }
         while (hm_outbox_pop(&swim.outbox, &effect)) {
             HM_LOCAL(hm_arena, arena);

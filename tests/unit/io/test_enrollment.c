@@ -53,14 +53,14 @@ static void on_down(void *context, const struct hm_addr *addr, enum hm_status wh
     (void)context, (void)addr, (void)why;
 }
 
-static void on_enroll(void *context, uint64_t number, const struct hm_message *shown)
+static void on_enroll(void *context, uint64_t number, const struct hm_message *token_request)
 {
     HM_LOCAL(hm_arena, arena);
     struct world *world = context;
-    struct hm_message request[] = {*shown};
+    struct hm_message request[] = {*token_request};
     assert_true(hm_enroll_unwrap(request, &arena));
     world->requested++;
-    world->question = hm_enroll_digest_of(shown->request_shown_token.question);
+    world->question = hm_enroll_digest_of(token_request->request_shown_token.question);
     world->number = number;
     world->name = request->request_enroll.name;
     assert_true(hm_addr_is_loopback(&request->request_enroll.addr));
@@ -249,11 +249,11 @@ static void join(void *argument)
     struct hm_enrolled enrolled;
     char address[32];
     snprintf(address, sizeof address, "127.0.0.1:%u", joiner->port);
-    struct hm_enroll_build_request ask = {.token = &token,
-                                          .secret = &own,
-                                          .addresses = hm_bytes_of_text(address),
-                                          .name = hm_name_of("web-1")};
-    joiner->status = hm_enroll(&ask, &enrolled, &joiner->error);
+    struct hm_enroll_build_request request = {.token = &token,
+                                              .secret = &own,
+                                              .addresses = hm_bytes_of_text(address),
+                                              .name = hm_name_of("web-1")};
+    joiner->status = hm_enroll(&request, &enrolled, &joiner->error);
 }
 
 TEST(test_a_request_shows_no_name_to_the_network)
@@ -273,17 +273,17 @@ TEST(test_a_request_shows_no_name_to_the_network)
     assert_int_equal(bind(fd, (struct sockaddr *)&eavesdropper, size), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&eavesdropper, &size), 0);
     hm_buf_printf(&address, "127.0.0.1:%u", ntohs(eavesdropper.sin_port));
-    struct hm_enroll_build_request ask = {.token = &token,
-                                          .secret = &own,
-                                          .addresses = hm_buf_view(&address),
-                                          .name = hm_name_of("payroll-1"),
-                                          .roles = &role,
-                                          .role_count = 1,
-                                          .timeout_ms = 200};
-    assert_int_equal(hm_enroll(&ask, &enrolled, &error), HM_UNREACHABLE);
+    struct hm_enroll_build_request request = {.token = &token,
+                                              .secret = &own,
+                                              .addresses = hm_buf_view(&address),
+                                              .name = hm_name_of("payroll-1"),
+                                              .roles = &role,
+                                              .role_count = 1,
+                                              .timeout_ms = 200};
+    assert_int_equal(hm_enroll(&request, &enrolled, &error), HM_UNREACHABLE);
     assert_int_equal(recv(fd, datagram, sizeof datagram, 0), sizeof datagram);
     hm_token_public(&token, public_key);
-    assert_null(memmem(datagram, sizeof datagram, ask.name.text, ask.name.size));
+    assert_null(memmem(datagram, sizeof datagram, request.name.text, request.name.size));
     assert_null(memmem(datagram, sizeof datagram, role.name.text, role.name.size));
     assert_null(memmem(datagram, sizeof datagram, public_key, sizeof public_key));
     close(fd);

@@ -145,7 +145,7 @@ TEST(test_ten_megabytes_in_order)
     world_fini(&world);
 }
 
-static void on_cluster_asked(void *context, uint64_t number, struct hm_bytes question)
+static void on_cluster_request(void *context, uint64_t number, struct hm_bytes question)
 {
     struct end *end = context;
     assert_true(hm_bytes_equal(question, hm_bytes_of_text("question")));
@@ -172,7 +172,7 @@ TEST(test_another_cluster)
     const struct hm_key old = {{3}, {0}};
     const struct hm_key both = {{4}, {3}};
     for (size_t i = 0; i < 2; i++) {
-        ends[i]->transport->events.cluster_request = on_cluster_asked;
+        ends[i]->transport->events.cluster_request = on_cluster_request;
         ends[i]->transport->events.cluster_answered = on_cluster_answered;
     }
     /* Requests fail without a federation key, and with a wrong key. */

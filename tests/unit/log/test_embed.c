@@ -588,8 +588,8 @@ TEST(test_callbacks_may_call)
     world_end(&world);
 }
 
-static void apply_and_ask(void *context, const struct hivemind_entry *entry,
-                          struct hivemind_result *result)
+static void apply_and_try_snapshot(void *context, const struct hivemind_entry *entry,
+                                   struct hivemind_result *result)
 {
     struct host *host = context;
     const void *data;
@@ -599,7 +599,7 @@ static void apply_and_ask(void *context, const struct hivemind_entry *entry,
     host->pushed = entry->index;
 }
 
-static void write_and_ask(void *context, struct hivemind_writer *writer)
+static void write_and_call_api(void *context, struct hivemind_writer *writer)
 {
     struct host *host = context;
     const void *data;
@@ -616,7 +616,7 @@ TEST(test_a_machine_at_work_has_no_snapshot)
     struct hivemind_peer self = world_peer(0);
     struct hivemind_log_config config = {
         .name = "list",
-        .machine = {.apply = apply_and_ask, .snapshot = write_and_ask},
+        .machine = {.apply = apply_and_try_snapshot, .snapshot = write_and_call_api},
         .context = host};
     const void *data;
     size_t size;

@@ -114,17 +114,18 @@ static void take_promises(struct process *process, struct promises *out)
     }
 }
 
-static void tell(struct process *process, const struct hm_peer *from, struct hm_message message)
+static void deliver_message(struct process *process, const struct hm_peer *from,
+                            struct hm_message message)
 {
     assert_int_equal(hm_logs_input(process->logs, process->now, from, &message), HM_OK);
 }
 
-static void ask_for_vote(struct process *process, const struct hm_peer *from)
+static void request_vote(struct process *process, const struct hm_peer *from)
 {
-    tell(process, from,
-         (struct hm_message){
-             .kind = HM_MSG_vote_request,
-             .vote_request = {.log = 3, .term = 5, .last_index = 9, .last_term = 4}});
+    deliver_message(process, from,
+                    (struct hm_message){
+                        .kind = HM_MSG_vote_request,
+                        .vote_request = {.log = 3, .term = 5, .last_index = 9, .last_term = 4}});
 }
 
 static void write_batch(struct process *process, const struct hm_journal_batch *batch)
@@ -155,16 +156,16 @@ static void append_noops(struct process *process, const struct hm_peer *from, ui
                          uint32_t count, uint64_t commit)
 {
     struct hm_entry noops[4] = {{.term = 5}, {.term = 5}, {.term = 5}, {.term = 5}};
-    tell(process, from,
-         (struct hm_message){.kind = HM_MSG_append,
-                             .append = {.log = 3,
-                                        .term = 5,
-                                        .prev_index = prev,
-                                        .prev_term = prev > 1 ? 5 : 1,
-                                        .commit = commit,
-                                        .round = 1,
-                                        .entries = noops,
-                                        .entries_count = count}});
+    deliver_message(process, from,
+                    (struct hm_message){.kind = HM_MSG_append,
+                                        .append = {.log = 3,
+                                                   .term = 5,
+                                                   .prev_index = prev,
+                                                   .prev_term = prev > 1 ? 5 : 1,
+                                                   .commit = commit,
+                                                   .round = 1,
+                                                   .entries = noops,
+                                                   .entries_count = count}});
 }
 
 /* Closes and reopens the log at one of three moments: before the journal has the promised data,
@@ -207,13 +208,13 @@ TEST(test_a_closed_log_keeps_its_promises)
         struct hm_peer other = {.id = {{3}}};
         start(&process);
         struct hm_peer leader = open_shared_log(&process);
-        ask_for_vote(&process, &leader);
+        request_vote(&process, &leader);
         bool is_out = close_and_resume(&process, moment, &batch);
-        ask_for_vote(&process, &other);
+        request_vote(&process, &other);
         take_promises(&process, &reported);
         assert_int_equal(reported.votes, 0);
         assert_int_equal(reported.refusals, 1); /* it has voted in this term */
-        ask_for_vote(&process, &leader);
+        request_vote(&process, &leader);
         write_all(&process, is_out, &batch, &reported);
         assert_int_equal(reported.votes, 1);
 
@@ -269,15 +270,15 @@ static void send_snapshot(struct process *process, const struct hm_peer *from)
     message.log_snapshot.last_index = 9;
     message.log_snapshot.last_term = 4;
     hm_message_encode(&sent, &message);
-    tell(process, from,
-         (struct hm_message){.kind = HM_MSG_snapshot_chunk,
-                             .snapshot_chunk = {.log = 3,
-                                                .term = 5,
-                                                .last_index = 9,
-                                                .last_term = 4,
-                                                .total = sent.size,
-                                                .data = hm_buf_view(&sent),
-                                                .round = 1}});
+    deliver_message(process, from,
+                    (struct hm_message){.kind = HM_MSG_snapshot_chunk,
+                                        .snapshot_chunk = {.log = 3,
+                                                           .term = 5,
+                                                           .last_index = 9,
+                                                           .last_term = 4,
+                                                           .total = sent.size,
+                                                           .data = hm_buf_view(&sent),
+                                                           .round = 1}});
     hm_arena_fini(&arena);
     hm_buf_fini(&taken);
     hm_buf_fini(&sent);

@@ -16,7 +16,7 @@ static struct hm_addr addr_of(uint32_t number)
         .port = 80};
 }
 
-static void ask(struct hm_endpoint_counts *counts, uint32_t number, hm_ms now)
+static void count_request(struct hm_endpoint_counts *counts, uint32_t number, hm_ms now)
 {
     struct hm_addr addr = addr_of(number);
     hm_endpoint_counts_add(counts, hm_endpoint_counts_find(counts, &web, 1, &addr, now), now, 7, 7,
@@ -49,7 +49,7 @@ TEST(test_many_endpoints)
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
     for (uint32_t i = 0; i < 20000; i++) {
-        ask(counts, i % 10000, 1000);
+        count_request(counts, i % 10000, 1000);
     }
     size_t count = reported(counts, &requests);
     assert_true(count > HM_ENDPOINT_SLOTS / 2 && count <= HM_ENDPOINT_SLOTS + 1);
@@ -63,11 +63,11 @@ TEST(test_slots_are_released)
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
     for (uint32_t i = 0; i < 10000; i++) {
-        ask(counts, i, 1000);
+        count_request(counts, i, 1000);
     }
     uint64_t others = counts->others.requests;
     for (uint32_t i = 0; i < 100; i++) {
-        ask(counts, 20000 + i, 1000 + HM_ENDPOINT_IDLE_MS + 1);
+        count_request(counts, 20000 + i, 1000 + HM_ENDPOINT_IDLE_MS + 1);
     }
     assert_int_equal(counts->others.requests, others);
     (void)reported(counts, &requests);
@@ -79,7 +79,7 @@ TEST(test_two_slots)
 {
     struct hm_endpoint_counts *counts = hm_alloc(1, sizeof *counts);
     uint64_t requests;
-    ask(counts, 1, 1000);
+    count_request(counts, 1, 1000);
     for (size_t i = 0; i < HM_ENDPOINT_SLOTS; i++) {
         if (counts->places[i].key) {
             counts->places[(i + 1) % HM_ENDPOINT_SLOTS] = counts->places[i];

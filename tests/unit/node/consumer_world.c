@@ -1,14 +1,14 @@
 #include "tests/unit/node/consumer_world.h"
 
 /* The call number by which a consumer checks for a control node with a quorum (initial_sync.c). */
-#define LOOK_CALL UINT64_MAX
+#define QUORUM_PROBE_CALL UINT64_MAX
 
-size_t told_all;
+size_t complete_notifications;
 
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     (void)ctx;
-    told_all += note->kind == HM_CHANGE_ALL;
+    complete_notifications += note->kind == HM_CHANGE_ALL;
 }
 
 static const char *const dns_roles[] = {"dns", NULL};
@@ -50,7 +50,7 @@ struct hm_member member_of(uint8_t number, uint64_t joined)
 
 /* ---- messages from the consumer ---- */
 
-static void look_at_page(struct world *world, const struct hm_records_page *page)
+static void inspect_page(struct world *world, const struct hm_records_page *page)
 {
     struct hm_arena arena = {0};
     struct hm_message value;
@@ -58,13 +58,13 @@ static void look_at_page(struct world *world, const struct hm_records_page *page
     for (uint32_t i = 0; i < page->records_count; i++) {
         if (hm_message_decode_only(page->records[i].value, HM_MSG_push, &arena, &value) == HM_OK &&
             value.push.state.host.bytes[0] == HOST_1) {
-            world->told_seq = value.push.state.version.seq;
+            world->served_seq = value.push.state.version.seq;
         }
     }
     hm_arena_fini(&arena);
 }
 
-static void look_at(struct world *world, const struct hm_io_action *action)
+static void inspect_action(struct world *world, const struct hm_io_action *action)
 {
     struct hm_reader in = hm_reader_of(action->bytes);
     struct hm_arena arena = {0};
@@ -77,22 +77,23 @@ static void look_at(struct world *world, const struct hm_io_action *action)
     while (hm_reader_left(&in) && hm_message_decode(&in, &arena, &message) == HM_OK) {
         if (message.kind == HM_MSG_join) {
             world->join_call = message.join.call;
-        } else if (message.kind == HM_MSG_records_pull && message.records_pull.call == LOOK_CALL) {
-            world->looked_at = action->addr.ip[3];
+        } else if (message.kind == HM_MSG_records_pull &&
+                   message.records_pull.call == QUORUM_PROBE_CALL) {
+            world->probed_control = action->addr.ip[3];
         } else if (message.kind == HM_MSG_records_pull) {
             world->pull_call = message.records_pull.call;
             world->pulled_of = action->addr.ip[3];
         } else if (message.kind == HM_MSG_feed_pull) {
             world->fed_by = action->addr.ip[3];
         } else if (message.kind == HM_MSG_config_pull) {
-            world->hosts_asked++;
-            world->asked_seq = message.config_pull.version.seq;
+            world->config_pulls++;
+            world->pulled_seq = message.config_pull.version.seq;
         } else if (message.kind == HM_MSG_keepalive_reply) {
             world->challenge = message.keepalive_reply.challenge;
         } else if (message.kind == HM_MSG_pushed) {
             world->acked++;
         } else if (message.kind == HM_MSG_records_page) {
-            look_at_page(world, &message.records_page);
+            inspect_page(world, &message.records_page);
         } else if (message.kind == HM_MSG_joined) {
             world->let_in_at = message.joined.members_feed_position.position;
             world->named = message.joined.members_count;
@@ -122,7 +123,7 @@ void drain(struct world *world)
         if (action.kind == HM_IO_ACTION_CLUSTER) {
             world->mark = action.number;
         } else if (action.kind == HM_IO_ACTION_SEND) {
-            look_at(world, &action);
+            inspect_action(world, &action);
         } else if (action.kind == HM_IO_ACTION_DISK) {
             write_files(world, &action);
             hm_node_disk_done(world->node, world->now, action.number, world->disk_status);
@@ -131,11 +132,11 @@ void drain(struct world *world)
                    (const char *)action.bytes.data);
         }
     }
-    uint8_t control = world->looked_at;
-    world->looked_at = 0;
+    uint8_t control = world->probed_control;
+    world->probed_control = 0;
     if (control && !world->lacks_quorum) {
         say(world, control,
-            &HM_MSG(records_page, .call = LOOK_CALL, .state_feed_position = {world->epoch},
+            &HM_MSG(records_page, .call = QUORUM_PROBE_CALL, .state_feed_position = {world->epoch},
                     .last = true));
     }
 }

@@ -20,7 +20,7 @@
 #define STATE   1
 
 /* How often the consumer was notified that its state is complete. */
-extern size_t told_all;
+extern size_t complete_notifications;
 
 /* The nodes by number: two control nodes, another consumer, and hosts. */
 enum { CONTROL_1 = 1, CONTROL_2, PEER, HOST_1, HOST_2, LITE, SELF = 100 };
@@ -34,15 +34,15 @@ struct world {
     uint64_t pull_call;          /* call number of its last records_pull */
     uint64_t challenge;          /* challenge of its last keepalive_reply */
     uint8_t pulled_of;           /* the node that it pulled from */
-    uint8_t looked_at;           /* the control node whose quorum it is checking; 0: none */
+    uint8_t probed_control;      /* the control node whose quorum it is checking; 0: none */
     bool lacks_quorum;           /* the control nodes do not answer that check */
     uint8_t fed_by;              /* the node from which it requested events */
     uint64_t epoch;              /* epoch of the messages that it receives */
     size_t acked;                /* pushes that it acknowledged */
-    size_t hosts_asked;          /* requests to hosts for their configs */
-    uint64_t asked_seq;          /* the last such request was for a version above this */
+    size_t config_pulls;         /* requests to hosts for their configs */
+    uint64_t pulled_seq;         /* the last such request was for a version above this */
     uint64_t reported;           /* position of the records that it last served */
-    uint64_t told_seq;           /* version of the first host in those records */
+    uint64_t served_seq;         /* version of the first host in those records */
     uint64_t let_in_at;          /* position of its last digest */
     size_t named;                /* number of members in that digest */
     struct hm_disk_file disk[3]; /* its identity, its copy of the state, and its trusted nodes */

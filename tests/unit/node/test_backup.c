@@ -361,7 +361,7 @@ static enum hm_status check_file(struct hm_backup_check *check, struct hm_bytes 
     return hm_backup_check(check, true, next_bytes, &file, error);
 }
 
-TEST(test_a_check_looks_inside)
+TEST(test_a_check_validates_the_content)
 {
     struct source source;
     struct hm_buf file = {0};
@@ -728,7 +728,7 @@ TEST(test_a_restore_that_stops_is_no_node)
 
 /* ---- serving backups ---- */
 
-static void ask(struct running *running, uint64_t connection, struct hm_backup_query query)
+static void send_query(struct running *running, uint64_t connection, struct hm_backup_query query)
 {
     struct hm_buf bytes = {0};
     running->connection = 0;
@@ -764,7 +764,7 @@ static void take_backup(struct running *running, struct hm_buf *out)
     struct hm_backup_writer writer = {0};
     while (!writer.is_whole) {
         struct hm_arena arena = {0};
-        ask(running, 1, writer.next);
+        send_query(running, 1, writer.next);
         struct hm_message message = replied(running, &arena);
         assert_int_equal(message.kind, HM_MSG_backup_piece);
         assert_int_equal(hm_backup_write(&writer, &message.backup_piece, out), HM_OK);
@@ -810,20 +810,20 @@ TEST(test_a_node_hands_out_its_logs)
 
     /* Only one client is served until it disconnects or times out. A request for data that is no
      * longer held gets an error. */
-    ask(&running, 2, (struct hm_backup_query){0});
+    send_query(&running, 2, (struct hm_backup_query){0});
     assert_refused(&running, HM_BUSY);
     hm_node_control_closed(running.node, running.now, 1);
-    ask(&running, 2, (struct hm_backup_query){0});
-    ask(&running, 2, (struct hm_backup_query){.applied = 1, .offset = UINT64_MAX});
+    send_query(&running, 2, (struct hm_backup_query){0});
+    send_query(&running, 2, (struct hm_backup_query){.applied = 1, .offset = UINT64_MAX});
     assert_refused(&running, HM_NOT_FOUND);
-    ask(&running, 2, (struct hm_backup_query){.log = 7});
+    send_query(&running, 2, (struct hm_backup_query){.log = 7});
     assert_refused(&running, HM_NOT_FOUND);
-    ask(&running, 3, (struct hm_backup_query){.local = true});
+    send_query(&running, 3, (struct hm_backup_query){.local = true});
     assert_refused(&running, HM_BUSY);
     run_for(&running, 31000);
-    ask(&running, 3, (struct hm_backup_query){.log = 1, .local = true});
+    send_query(&running, 3, (struct hm_backup_query){.log = 1, .local = true});
     assert_int_equal(running.connection, 3);
-    ask(&running, 3, (struct hm_backup_query){.log = 0, .applied = 1});
+    send_query(&running, 3, (struct hm_backup_query){.log = 0, .applied = 1});
     assert_refused(&running, HM_NOT_FOUND);
 
     end_restored(&running);

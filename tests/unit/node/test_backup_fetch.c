@@ -44,10 +44,11 @@ static size_t start_with_log(struct cluster *cluster)
     return lacking;
 }
 
-static void ask(struct cluster *cluster, size_t number, struct hm_backup_query query)
+static void send_query(struct cluster *cluster, size_t number, struct hm_backup_query query)
 {
     query.log = hm_named_logs_find(cluster->nodes[0], &audit)->id;
-    tell(cluster, number, &(struct hm_message){.kind = HM_MSG_backup_query, .backup_query = query});
+    send_command(cluster, number,
+                 &(struct hm_message){.kind = HM_MSG_backup_query, .backup_query = query});
 }
 
 /* After the first piece was requested, asserts that the whole log arrives with all its entries. */
@@ -73,7 +74,8 @@ static void expect_log(struct cluster *cluster, size_t number, bool local)
         uint64_t applied = piece->about.applied;
         hm_arena_fini(&arena);
         if (state.size < bytes) {
-            ask(cluster, number,
+            send_query(
+                cluster, number,
                 (struct hm_backup_query){.local = local, .applied = applied, .offset = state.size});
         }
     }
@@ -110,10 +112,10 @@ TEST(test_another_replica_continues)
     struct cluster cluster = {0};
     size_t lacking = start_with_log(&cluster);
     const struct hm_handout *handout = &cluster.nodes[lacking]->backup->own;
-    ask(&cluster, lacking, (struct hm_backup_query){0});
+    send_query(&cluster, lacking, (struct hm_backup_query){0});
     expect_log(&cluster, lacking, false);
 
-    ask(&cluster, lacking, (struct hm_backup_query){0});
+    send_query(&cluster, lacking, (struct hm_backup_query){0});
     await_first_piece(&cluster, lacking);
     cluster.dead[number_of(&cluster, &handout->carrier.id)] = true;
     expect_log(&cluster, lacking, false);
@@ -127,15 +129,15 @@ TEST(test_a_replica_that_withholds_its_log_is_reported)
     struct cluster cluster = {0};
     size_t lacking = start_with_log(&cluster);
     cluster.dead[0] = cluster.dead[1] = true;
-    ask(&cluster, lacking, (struct hm_backup_query){0});
+    send_query(&cluster, lacking, (struct hm_backup_query){0});
     await_reply(&cluster);
     expect_answer(&cluster, HM_NO_QUORUM, "no replica of log audit");
     expect_answer(&cluster, HM_NO_QUORUM, "no leader with a quorum; use --local");
-    ask(&cluster, lacking, (struct hm_backup_query){.local = true});
+    send_query(&cluster, lacking, (struct hm_backup_query){.local = true});
     expect_log(&cluster, lacking, true);
 
     cluster.dead[2] = true;
-    ask(&cluster, lacking, (struct hm_backup_query){.local = true});
+    send_query(&cluster, lacking, (struct hm_backup_query){.local = true});
     await_reply(&cluster);
     for (size_t i = 0; i < CONTROLS; i++) {
         expect_answer(&cluster, HM_UNREACHABLE, cluster.configs[i].name.text);
@@ -149,7 +151,7 @@ TEST(test_a_disconnected_reader_frees_its_slot)
     struct cluster cluster = {0};
     size_t lacking = start_with_log(&cluster);
     struct hm_node *node = cluster.nodes[lacking];
-    ask(&cluster, lacking, (struct hm_backup_query){0});
+    send_query(&cluster, lacking, (struct hm_backup_query){0});
     await_first_piece(&cluster, lacking);
     hm_node_control_closed(node, cluster.now, 1);
     assert_int_equal(node->backup->own.call, 0);
@@ -160,7 +162,7 @@ TEST(test_a_disconnected_reader_frees_its_slot)
               .kind = HM_MSG_log_change,
               .log_change = {.name = audit, .what = 1, .node = cluster.configs[second].name}});
     run_for(&cluster, 1000);
-    ask(&cluster, second, (struct hm_backup_query){0});
+    send_query(&cluster, second, (struct hm_backup_query){0});
     expect_log(&cluster, second, false);
     finish(&cluster);
 }

@@ -17,7 +17,7 @@ static void expect_status(struct cluster *cluster, size_t number, const char *te
 {
     struct hm_arena arena = {0};
     struct hm_message reply;
-    tell(cluster, number, &status_query);
+    send_command(cluster, number, &status_query);
     await_reply(cluster);
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_status_reply, &arena, &reply),
@@ -144,7 +144,7 @@ TEST(test_older_nodes_wait)
         cluster.feature = level;
         start(&cluster, "h1", &host_module, false);
         run_for(&cluster, 3000);
-        tell(&cluster, 0, &found);
+        send_command(&cluster, 0, &found);
         run_for(&cluster, 10000);
         assert_int_equal(members(&cluster, 0), level < HM_FEATURE_OLDEST ? 1 : 2);
         finish(&cluster);
@@ -237,14 +237,14 @@ TEST(test_a_promise_ends_by_hand)
         &cluster, 2,
         "c2 has promised to let only c1 at 10.0.0.1:9610 bootstrap the cluster. Start that "
         "node");
-    tell(&cluster, 2, &(struct hm_message){.kind = HM_MSG_bootstrap_command});
+    send_command(&cluster, 2, &(struct hm_message){.kind = HM_MSG_bootstrap_command});
     expect_answer(&cluster, HM_OK, "two clusters");
     run_for(&cluster, 5000);
     assert_true(cluster_of(&cluster, 2) == 0);
     do_on(&cluster, 2, &found);
     run_for(&cluster, 6000);
     assert_int_equal(members(&cluster, 1), 2);
-    tell(&cluster, 1, &found);
+    send_command(&cluster, 1, &found);
     expect_answer(&cluster, HM_DENIED, "node c2 is or was a member");
     finish(&cluster);
 }

@@ -75,7 +75,7 @@ static void expect_verdict(struct cluster *cluster, size_t number, const char *w
 {
     struct hm_arena arena = {0};
     struct hm_message reply;
-    tell(cluster, number, &(struct hm_message){.kind = HM_MSG_status_query});
+    send_command(cluster, number, &(struct hm_message){.kind = HM_MSG_status_query});
     await_reply(cluster);
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_status_reply, &arena, &reply),
@@ -107,10 +107,10 @@ TEST(test_a_quorum_is_not_talked_down)
     claim(&cluster, 0, 1, FAR_HIGH); /* only the claim of a control node is reported */
     expect_verdict(&cluster, 0, "10.0.0.2:9610 reports that the control plane was recovered");
     /* The operator decides. */
-    tell(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin});
+    send_command(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin});
     expect_answer(&cluster, HM_OK, "join the control plane that 10.0.0.2:9610 reported");
     assert_false(cluster.stopped[0]);
-    tell(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin, .rejoin = {.now = true}});
+    send_command(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin, .rejoin = {.now = true}});
     expect_answer(&cluster, HM_OK, "is restarting");
     run_for(&cluster, 200);
     assert_true(cluster.stopped[0]);

@@ -58,9 +58,10 @@ TEST(test_an_append_goes_into_the_log_that_was_meant)
     size_t waits = CONTROLS - first - leader_of_moves(&cluster);
     uint32_t before = hm_named_logs_find(cluster.nodes[waits], &moves)->id;
     cluster.dead[leader_of_moves(&cluster)] = true;
-    tell(&cluster, waits,
-         &(struct hm_message){.kind = HM_MSG_log_write,
-                              .log_write = {.name = moves, .data = hm_bytes_of_text("old")}});
+    send_command(
+        &cluster, waits,
+        &(struct hm_message){.kind = HM_MSG_log_write,
+                             .log_write = {.name = moves, .data = hm_bytes_of_text("old")}});
     do_on(&cluster, first,
           &(struct hm_message){.kind = HM_MSG_log_delete, .log_delete = {.name = moves}});
     do_on(&cluster, first,
@@ -89,7 +90,7 @@ static uint64_t newest_of_moves(const struct cluster *cluster)
 
 /* A host that got no reply retries at another control node, which knows only the new log of that
  * name. */
-TEST(test_a_host_means_the_log_that_was_there)
+TEST(test_a_retry_refers_to_the_original_log)
 {
     struct cluster cluster = {0};
     moves = hm_name_of("moves");
@@ -97,9 +98,10 @@ TEST(test_a_host_means_the_log_that_was_there)
     do_on(&cluster, 0,
           &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = moves}});
     run_for(&cluster, 2000);
-    tell(&cluster, HOST,
-         &(struct hm_message){.kind = HM_MSG_log_write,
-                              .log_write = {.name = moves, .data = hm_bytes_of_text("old")}});
+    send_command(
+        &cluster, HOST,
+        &(struct hm_message){.kind = HM_MSG_log_write,
+                             .log_write = {.name = moves, .data = hm_bytes_of_text("old")}});
     for (hm_ms until = cluster.now + 1000; newest_of_moves(&cluster) == 0;) {
         assert_true(cluster.now < until);
         step(&cluster);
@@ -123,11 +125,11 @@ TEST(test_a_host_means_the_log_that_was_there)
 }
 
 /* Sends a request to a node, and returns its reply of kind `kind`, allocated in `arena`. */
-static struct hm_message ask_on(struct cluster *cluster, size_t number, struct hm_arena *arena,
-                                const struct hm_message *question, enum hm_message_kind kind)
+static struct hm_message call_node(struct cluster *cluster, size_t number, struct hm_arena *arena,
+                                   const struct hm_message *question, enum hm_message_kind kind)
 {
     struct hm_message reply = {0};
-    tell(cluster, number, question);
+    send_command(cluster, number, question);
     await_reply(cluster);
     assert_int_equal(hm_message_decode_only(hm_buf_view(&cluster->reply), kind, arena, &reply),
                      HM_OK);
@@ -160,20 +162,21 @@ TEST(test_a_node_without_a_replica_forwards_to_the_replicas)
                 .kind = HM_MSG_log_read,
                 .log_read = {.name = moves, .from = i, .local = local, .wait_ms = 100}};
             assert_int_equal(
-                ask_on(&cluster, out, &arena, &read, HM_MSG_log_page).log_page.items_count, 1);
+                call_node(&cluster, out, &arena, &read, HM_MSG_log_page).log_page.items_count, 1);
         }
     }
     struct hm_message all = {.kind = HM_MSG_log_list};
-    struct hm_log_listed listed = ask_on(&cluster, out, &arena, &all, HM_MSG_log_listed).log_listed;
+    struct hm_log_listed listed =
+        call_node(&cluster, out, &arena, &all, HM_MSG_log_listed).log_listed;
     assert_int_equal(listed.logs_count, 1);
     assert_int_equal(listed.logs[0].voters, 0);
     all.log_list.name = moves;
-    listed = ask_on(&cluster, out, &arena, &all, HM_MSG_log_listed).log_listed;
+    listed = call_node(&cluster, out, &arena, &all, HM_MSG_log_listed).log_listed;
     assert_int_equal(listed.logs_count, 1);
     assert_int_equal(listed.logs[0].voters, 2);
     assert_int_equal(listed.logs[0].newest, 2);
     struct hm_message who = {.kind = HM_MSG_log_members, .log_members = {.name = moves}};
-    assert_int_equal(ask_on(&cluster, out, &arena, &who, HM_MSG_log_members_reply)
+    assert_int_equal(call_node(&cluster, out, &arena, &who, HM_MSG_log_members_reply)
                          .log_members_reply.members_count,
                      CONTROLS);
     hm_arena_fini(&arena);
@@ -192,7 +195,7 @@ TEST(test_a_log_is_deleted_once)
     do_on(&cluster, HOST, &create);
     run_for(&cluster, 100);
     delete.log_delete.log = hm_named_logs_find(cluster.nodes[0], &moves)->id;
-    tell(&cluster, HOST, &delete);
+    send_command(&cluster, HOST, &delete);
     expect_answer(&cluster, HM_DENIED, "run it on ");
     do_on(&cluster, DNS, &delete);
     run_for(&cluster, 100);
@@ -218,7 +221,7 @@ TEST(test_a_log_is_made_once)
     moves = hm_name_of("moves");
     create.log_create.name = moves;
     start_seven(&cluster);
-    tell(&cluster, HOST, &create);
+    send_command(&cluster, HOST, &create);
     for (hm_ms until = cluster.now + 1000; !hm_named_logs_find(cluster.nodes[0], &moves);) {
         assert_true(cluster.now < until);
         step(&cluster);
@@ -232,7 +235,7 @@ TEST(test_a_log_is_made_once)
         hm_node_stream_down(cluster.nodes[HOST], cluster.now, &addr, HM_UNREACHABLE);
     }
     expect_answer(&cluster, HM_OK, "log moves was created");
-    tell(&cluster, HOST, &create);
+    send_command(&cluster, HOST, &create);
     expect_answer(&cluster, HM_EXISTS, "log moves already exists");
     finish(&cluster);
 }
@@ -247,8 +250,9 @@ TEST(test_logs_are_made_at_the_same_time)
         char text[] = "log-0";
         text[4] = (char)('0' + i);
         names[i] = hm_name_of(text);
-        tell(&cluster, i % 2 ? HOST : i / 2,
-             &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = names[i]}});
+        send_command(
+            &cluster, i % 2 ? HOST : i / 2,
+            &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = names[i]}});
     }
     run_for(&cluster, 2000);
     for (size_t i = 0; i < 6; i++) {
@@ -274,7 +278,7 @@ TEST(test_a_log_is_changed_at_the_same_time)
     remove.log_change.name = delete.log_delete.name = moves;
     for (size_t i = 0; i < 2; i++) {
         remove.log_change.node = cluster.configs[i].name;
-        tell(&cluster, i, &remove);
+        send_command(&cluster, i, &remove);
     }
     expect_answer(&cluster, HM_OK, "");
     run_for(&cluster, 1000);
@@ -294,8 +298,8 @@ TEST(test_a_log_is_changed_at_the_same_time)
     assert_true(hm_log_records_find(records, &moves, &arena, &log));
     assert_int_equal(log.record.excluded_count, 2);
     remove.log_change.what = 0;
-    tell(&cluster, 0, &remove);
-    tell(&cluster, 1, &delete);
+    send_command(&cluster, 0, &remove);
+    send_command(&cluster, 1, &delete);
     expect_answer(&cluster, HM_OK, "");
     run_for(&cluster, 1000);
     assert_false(hm_log_records_find(records, &moves, &arena, &log));
@@ -364,9 +368,9 @@ TEST(test_appends_need_no_right_clock)
         append_on(&cluster, i);
     }
     /* The time jump expired the host's session, which is reported once. */
-    tell(&cluster, HOST,
-         &(struct hm_message){.kind = HM_MSG_log_write,
-                              .log_write = {.name = moves, .data = hm_bytes_of_text("b")}});
+    send_command(&cluster, HOST,
+                 &(struct hm_message){.kind = HM_MSG_log_write,
+                                      .log_write = {.name = moves, .data = hm_bytes_of_text("b")}});
     expect_answer(&cluster, HM_SESSION_EXPIRED, "the session is unknown");
     append_on(&cluster, HOST);
     finish(&cluster);
@@ -385,13 +389,13 @@ TEST(test_no_quorum_is_not_no_log)
         {.kind = HM_MSG_log_members, .log_members = {.name = moves}},
         {.kind = HM_MSG_log_delete, .log_delete = {.name = moves}}};
     for (size_t i = 0; i < sizeof requested / sizeof *requested; i++) {
-        tell(&cluster, 0, &requested[i]);
+        send_command(&cluster, 0, &requested[i]);
         expect_answer(&cluster, HM_NOT_FOUND, "log moves does not exist");
     }
     cluster.dead[1] = cluster.dead[2] = true;
     run_for(&cluster, 5000);
     for (size_t i = 0; i < sizeof requested / sizeof *requested; i++) {
-        tell(&cluster, 0, &requested[i]);
+        send_command(&cluster, 0, &requested[i]);
         expect_answer(&cluster, HM_NO_QUORUM, "quorum");
     }
     finish(&cluster);
@@ -399,10 +403,11 @@ TEST(test_no_quorum_is_not_no_log)
 
 static void keep_out(struct cluster *cluster, size_t number)
 {
-    tell(cluster, 0,
-         &(struct hm_message){
-             .kind = HM_MSG_log_change,
-             .log_change = {.name = moves, .what = 1, .node = cluster->configs[number].name}});
+    send_command(
+        cluster, 0,
+        &(struct hm_message){
+            .kind = HM_MSG_log_change,
+            .log_change = {.name = moves, .what = 1, .node = cluster->configs[number].name}});
 }
 
 /* They are no reason to keep another node in. */
@@ -415,7 +420,7 @@ TEST(test_a_node_that_was_kept_out_may_have_left)
           &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = moves}});
     keep_out(&cluster, 2);
     expect_answer(&cluster, HM_OK, "");
-    tell(&cluster, 2, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
+    send_command(&cluster, 2, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
     run_for(&cluster, 12000);
     assert_true(cluster.stopped[2]);
     cluster.dead[2] = true;
@@ -479,10 +484,10 @@ TEST(test_an_unresponsive_control_node_is_passed_over)
           &(struct hm_message){.kind = HM_MSG_log_write,
                                .log_write = {.name = moves, .data = hm_bytes_of_text("a")}});
     run_for(&cluster, 1000);
-    tell(&cluster, HOST,
-         &(struct hm_message){
-             .kind = HM_MSG_log_read,
-             .log_read = {.name = moves, .from = 1, .local = true, .wait_ms = 10000}});
+    send_command(&cluster, HOST,
+                 &(struct hm_message){
+                     .kind = HM_MSG_log_read,
+                     .log_read = {.name = moves, .from = 1, .local = true, .wait_ms = 10000}});
     while (cluster.packet_count) { /* drop the request */
         hm_bytes_free(cluster.packets[--cluster.packet_count].bytes);
     }

@@ -80,8 +80,8 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     if (note->kind == HM_CHANGE_RECORD && (hm_name_is(&note->scope, HM_SCOPE_HOSTS) ||
                                            hm_name_is(&note->scope, HM_SCOPE_HOST_ADDRESSES))) {
         hm_buf_clear(&committed);
-        bool there = hm_module_committed_host(ctx, note->key, see_committed, NULL);
-        assert_int_equal(there, committed.size > 0);
+        bool is_found = hm_module_committed_host(ctx, note->key, see_committed, NULL);
+        assert_int_equal(is_found, committed.size > 0);
         hm_put_u8(&committed, 0);
     }
     if (note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, "notes")) {
@@ -359,7 +359,7 @@ static void finish(struct pair *pair)
 }
 
 /* Sends a request to the host's control socket. The formatted reply is stored in `reply`. */
-static const char *ask(struct pair *pair, const struct hm_message *message)
+static const char *send_request(struct pair *pair, const struct hm_message *message)
 {
     struct hm_buf bytes = {0};
     struct hm_arena arena = {0};
@@ -383,7 +383,7 @@ static const char *announce(struct pair *pair, const char *name, uint16_t port)
     struct hm_message message = {.kind = HM_MSG_announce};
     message.announce = (struct hm_announce){
         .call = 9, .service = hm_name_of(name), .port = port, .timeout_ms = 5000};
-    return ask(pair, &message);
+    return send_request(pair, &message);
 }
 
 static void count_served(void *context, const struct hm_catalog_instance *instance)
@@ -425,7 +425,7 @@ TEST(an_announcement_is_served_before_its_answer)
     struct hm_message message = {.kind = HM_MSG_withdraw};
     message.withdraw =
         (struct hm_withdraw){.call = 9, .service = hm_name_of("web"), .timeout_ms = 5000};
-    assert_non_null(strstr(ask(&pair, &message), "status=0"));
+    assert_non_null(strstr(send_request(&pair, &message), "status=0"));
     assert_int_equal(served(&pair, "web"), 0);
     assert_string_equal(committed.data, "web-1 at 10.0.0.2:9610:");
     finish(&pair);
@@ -438,16 +438,16 @@ TEST(another_cluster_may_send_no_other_request)
     static const char *const roles[] = {"dns", "host", "", "dc"};
     struct pair pair;
     start_pair(&pair);
-    struct hm_message asks[5] = {{.kind = HM_MSG_announce}};
-    asks[0].announce = (struct hm_announce){
+    struct hm_message requests[5] = {{.kind = HM_MSG_announce}};
+    requests[0].announce = (struct hm_announce){
         .call = 9, .service = hm_name_of("web"), .port = 8080, .timeout_ms = 5000};
     for (size_t i = 0; i < 4; i++) {
-        asks[1 + i].kind = HM_MSG_role_call;
-        asks[1 + i].role_call = (struct hm_role_call){.call = 9, .role = hm_name_of(roles[i])};
+        requests[1 + i].kind = HM_MSG_role_call;
+        requests[1 + i].role_call = (struct hm_role_call){.call = 9, .role = hm_name_of(roles[i])};
     }
     for (size_t i = 0; i < 5; i++) {
         struct hm_buf bytes = {0};
-        hm_message_encode(&bytes, &asks[i]);
+        hm_message_encode(&bytes, &requests[i]);
         hm_node_cluster_request(pair.nodes[1], pair.now, 5, hm_buf_view(&bytes));
         hm_buf_fini(&bytes);
     }
@@ -498,7 +498,7 @@ TEST(announcements_and_drains_over_a_restart)
     announce(&pair, "web", 8080);
     struct hm_message message = {.kind = HM_MSG_drain};
     message.drain = (struct hm_drain){.call = 9, .draining = true, .timeout_ms = 5000};
-    assert_non_null(strstr(ask(&pair, &message), "status=0"));
+    assert_non_null(strstr(send_request(&pair, &message), "status=0"));
     run_until(&pair, web_is_gone);
     pair.host = hm_node_id(pair.nodes[1]);
     pair.boot_before = host_of(&pair)->version.boot;
@@ -511,7 +511,7 @@ TEST(announcements_and_drains_over_a_restart)
     run_until(&pair, has_spoken_again);
     assert_true(web_is_gone(&pair));
     message.drain.draining = false;
-    assert_non_null(strstr(ask(&pair, &message), "status=0"));
+    assert_non_null(strstr(send_request(&pair, &message), "status=0"));
     run_until(&pair, web_is_served);
     finish(&pair);
 }

@@ -29,8 +29,8 @@ static size_t count_members(struct cluster *cluster, size_t number, bool all)
 {
     struct hm_arena arena = {0};
     struct hm_message reply;
-    tell(cluster, number,
-         &(struct hm_message){.kind = HM_MSG_members_query, .members_query = {.all = all}});
+    send_command(cluster, number,
+                 &(struct hm_message){.kind = HM_MSG_members_query, .members_query = {.all = all}});
     await_reply(cluster);
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_members_reply, &arena, &reply),
@@ -140,8 +140,9 @@ TEST(test_a_node_that_was_offline_for_long_returns)
     run_for(&cluster, 40000);
     assert_int_equal(members(&cluster, 3), 4);
     for (size_t i = 0; i < HM_STATE_EVENTS_MAX + 100; i++) {
-        tell(&cluster, leader_of(&cluster),
-             &(struct hm_message){.kind = HM_MSG_emit, .emit = {.name = hm_bytes_of_text("tick")}});
+        send_command(
+            &cluster, leader_of(&cluster),
+            &(struct hm_message){.kind = HM_MSG_emit, .emit = {.name = hm_bytes_of_text("tick")}});
         if (i % 50 == 0) {
             run_for(&cluster, 10);
         }
@@ -499,9 +500,9 @@ TEST(test_without_quorum_a_change_is_pushed)
     assert_int_equal(report->serving[0].served, 2);
     assert_int_equal(instances(&cluster, 4, "api"), 1);
     /* A control node, whose log lacks the service, queries a consumer that received the push. */
-    tell(&cluster, 0,
-         &(struct hm_message){.kind = HM_MSG_services_query,
-                              .services_query = {.service = hm_name_of("api")}});
+    send_command(&cluster, 0,
+                 &(struct hm_message){.kind = HM_MSG_services_query,
+                                      .services_query = {.service = hm_name_of("api")}});
     await_reply(&cluster);
     assert_int_equal(hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_services_reply,
                                             &arena, &message),
@@ -683,7 +684,7 @@ TEST(test_a_host_is_queried_for_its_checks_anywhere)
     struct hm_message query = {.kind = HM_MSG_checks_query,
                                .checks_query = {.host = hm_name_of("h1")}};
     for (size_t i = 0; i < cluster.count; i++) {
-        tell(&cluster, i, &query);
+        send_command(&cluster, i, &query);
         await_reply(&cluster);
         expect_answer(&cluster, HM_NOT_FOUND, "node h1 runs no health checks");
     }
@@ -827,7 +828,7 @@ TEST(test_a_refusal_stays_one_line_of_the_log)
 }
 
 /* Sends a command for a role that this node does not have. */
-static void ask_to_forget(struct cluster *cluster, size_t number, const char *answer)
+static void request_forget(struct cluster *cluster, size_t number, const char *answer)
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes,
@@ -852,18 +853,18 @@ TEST(test_what_a_role_does_is_passed_on_to_it)
     size_t unknown_peer = start(&cluster, "x1", &control_module, false); /* knows few members */
     run_for(&cluster, 3000);
     for (size_t i = 0; i < cluster.count; i++) {
-        ask_to_forget(&cluster, i, "d");
+        request_forget(&cluster, i, "d");
     }
     cluster.dead[3] = true; /* not detected yet */
     for (size_t i = 0; i < cluster.count; i++) {
         if (!cluster.dead[i]) {
-            ask_to_forget(&cluster, i, "d2");
+            request_forget(&cluster, i, "d2");
         }
     }
     cluster.dead[4] = true;
     run_for(&cluster, 5000);
-    ask_to_forget(&cluster, 0, "no member has the dns role");
-    ask_to_forget(&cluster, 5, "no member has the dns role");
-    ask_to_forget(&cluster, unknown_peer, "no member has the dns role");
+    request_forget(&cluster, 0, "no member has the dns role");
+    request_forget(&cluster, 5, "no member has the dns role");
+    request_forget(&cluster, unknown_peer, "no member has the dns role");
     finish(&cluster);
 }

@@ -15,7 +15,7 @@ static struct hm_path path_to(struct cluster *cluster, size_t number, uint32_t *
     struct hm_message reply;
     struct hm_path found = {0};
     struct hm_addr addr = addr_of(number);
-    tell(cluster, HOST, &(struct hm_message){.kind = HM_MSG_paths});
+    send_command(cluster, HOST, &(struct hm_message){.kind = HM_MSG_paths});
     await_reply(cluster);
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_paths, &arena, &reply), HM_OK);
@@ -36,7 +36,7 @@ TEST(test_open)
     start_seven(&cluster);
     hm_ms before = cluster.now;
     struct hm_path path = path_to(&cluster, 1, &count);
-    assert_int_equal(path.there & path.back, HM_PATH_ALL);
+    assert_int_equal(path.outbound & path.inbound, HM_PATH_ALL);
     assert_true(path.control && path.name.size);
     assert_int_equal(path.wall_ms / 1000, path.own_ms / 1000);
     assert_true(cluster.now - before < 500); /* it does not wait for more */
@@ -50,7 +50,7 @@ TEST(test_closed)
     static const struct {
         size_t number; /* whose firewall drops something */
         bool datagrams;
-        uint8_t there, back;
+        uint8_t outbound, inbound;
     } cases[] = {
         {1, true, HM_PATH_STREAM, HM_PATH_ALL},
         {1, false, DATAGRAMS, HM_PATH_ALL},
@@ -65,8 +65,8 @@ TEST(test_closed)
         cluster.no_streams[cases[i].number] = !cases[i].datagrams;
         struct hm_path path = path_to(&cluster, 1, &count);
         assert_int_equal(count, 3);
-        assert_int_equal(path.there, cases[i].there);
-        assert_int_equal(path.back, cases[i].back);
+        assert_int_equal(path.outbound, cases[i].outbound);
+        assert_int_equal(path.inbound, cases[i].inbound);
         finish(&cluster);
     }
 }
@@ -76,8 +76,8 @@ TEST(test_busy)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
-    tell(&cluster, HOST, &(struct hm_message){.kind = HM_MSG_paths});
-    tell(&cluster, HOST, &(struct hm_message){.kind = HM_MSG_paths});
+    send_command(&cluster, HOST, &(struct hm_message){.kind = HM_MSG_paths});
+    send_command(&cluster, HOST, &(struct hm_message){.kind = HM_MSG_paths});
     expect_answer(&cluster, HM_BUSY, "already running");
     finish(&cluster);
 }
@@ -91,7 +91,7 @@ TEST(test_before_it_is_admitted)
     start_seven(&cluster);
     cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = true;
     size_t late = start(&cluster, "late", &dns_module, false);
-    tell(&cluster, late, &(struct hm_message){.kind = HM_MSG_paths});
+    send_command(&cluster, late, &(struct hm_message){.kind = HM_MSG_paths});
     await_reply(&cluster);
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_paths, &arena, &reply), HM_OK);

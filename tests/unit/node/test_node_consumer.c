@@ -12,9 +12,9 @@ TEST(test_a_copy_counts_until_the_cluster_is_reached)
     struct world world;
     start_serving(&before);
     PASS_UNTIL(&before, before.disk[1].content.size);
-    told_all = 0;
+    complete_notifications = 0;
     start_from(&world, before.disk, 3);
-    assert_int_equal(told_all, 1);
+    assert_int_equal(complete_notifications, 1);
     assert_int_equal(served(&world, HOST_1), 3);
     assert_int_equal(served(&world, HOST_2), 3);
     let_in(&world, CONTROL_1, HOST_2, 6);
@@ -24,7 +24,7 @@ TEST(test_a_copy_counts_until_the_cluster_is_reached)
     answer_pull(&world, world.pulled_of, 6, 2, 2);
     assert_int_equal(served(&world, HOST_1), 7); /* pushed since */
     assert_int_equal(served(&world, HOST_2), 2);
-    assert_int_equal(told_all, 2);
+    assert_int_equal(complete_notifications, 2);
     finish(&world);
     finish(&before);
 }
@@ -163,16 +163,16 @@ TEST(test_a_peer_is_queried_again)
     start(&world);
     world.lacks_quorum = true;
     let_in(&world, CONTROL_1, HOST_2, 10);
-    size_t asked_peer = 0;
-    size_t asked_control = 0;
-    for (uint64_t call = 0; asked_peer < 3;) {
+    size_t peer_queries = 0;
+    size_t control_queries = 0;
+    for (uint64_t call = 0; peer_queries < 3;) {
         PASS_UNTIL(&world, world.pull_call != call);
         call = world.pull_call;
-        asked_peer += world.pulled_of == PEER;
-        asked_control += world.pulled_of != PEER;
+        peer_queries += world.pulled_of == PEER;
+        control_queries += world.pulled_of != PEER;
         refuse_pull(&world);
     }
-    assert_int_equal(asked_control, 4); /* twice before the first peer, then in turns */
+    assert_int_equal(control_queries, 4); /* twice before the first peer, then in turns */
     assert_true(world.now < 3000);
     finish(&world);
 }
@@ -219,19 +219,19 @@ TEST(test_hosts_are_queried_for_what_is_newer)
     start(&world);
     let_in(&world, CONTROL_1, HOST_2, 10);
     PASS_UNTIL(&world, world.pull_call);
-    assert_int_equal(world.hosts_asked, 0);
+    assert_int_equal(world.config_pulls, 0);
     answer_pull(&world, world.pulled_of, 10, 2, 3);
-    assert_int_equal(world.hosts_asked, 2);
-    assert_int_equal(world.asked_seq, 3);
+    assert_int_equal(world.config_pulls, 2);
+    assert_int_equal(world.pulled_seq, 3);
     push(&world, HOST_1, 4);
     push(&world, HOST_2, 4);
-    PASS_UNTIL(&world, world.hosts_asked == 4);
-    assert_int_equal(world.asked_seq, 4);
+    PASS_UNTIL(&world, world.config_pulls == 4);
+    assert_int_equal(world.pulled_seq, 4);
     for (hm_ms end = world.now + 5000; world.now < end;) {
         hm_node_tick(world.node, ++world.now);
         drain(&world);
     }
-    assert_int_equal(world.hosts_asked, 4);
+    assert_int_equal(world.config_pulls, 4);
     finish(&world);
 }
 
@@ -339,7 +339,7 @@ TEST(test_a_served_copy_matches_its_log_position)
     event_of_host(&world, 11, 6);
     say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
     assert_int_equal(world.reported, 10);
-    assert_int_equal(world.told_seq, 3);
+    assert_int_equal(world.served_seq, 3);
     hear_event(&world, MEMBERS, 11, 12, &failed);
     say(&world, PEER,
         &(struct hm_message){.kind = HM_MSG_join,
@@ -352,11 +352,11 @@ TEST(test_a_served_copy_matches_its_log_position)
     assert_int_equal(world.named, 6); /* all, the failed one too */
     say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
     assert_int_equal(world.reported, 11);
-    assert_int_equal(world.told_seq, 6);
+    assert_int_equal(world.served_seq, 6);
     finish(&world);
 }
 
-static void ask_to_join(struct world *world, const struct hm_member *member)
+static void request_join(struct world *world, const struct hm_member *member)
 {
     say(world, member->id.bytes[0],
         &(struct hm_message){.kind = HM_MSG_join,
@@ -385,14 +385,14 @@ TEST(test_new_addresses_are_noted_for_ever)
         struct hm_message joined = {.kind = HM_MSG_member_joined, .member_joined.member = control};
         struct hm_message failed = {.kind = HM_MSG_member_failed, .member_failed.member = control};
         event(&world, MEMBERS, index, index, &joined);
-        ask_to_join(&world, &control);
+        request_join(&world, &control);
         index++;
         event(&world, MEMBERS, index, index, &failed);
         hm_node_tick(world.node, ++world.now);
     }
     struct hm_member moved = member_of(CONTROL_1, 0);
     moved.addr = addr_at(HOST_2 + 10);
-    ask_to_join(&world, &moved);
+    request_join(&world, &moved);
     assert_true(is_sought_at(&world, &moved.addr));
     finish(&world);
 }
@@ -406,7 +406,7 @@ TEST(test_a_control_node_moves_back)
     struct hm_message changed = {.kind = HM_MSG_member_changed};
     start_serving(&world);
     moved.addr = after;
-    ask_to_join(&world, &moved);
+    request_join(&world, &moved);
     assert_true(is_sought_at(&world, &after));
     changed.member_changed.member = moved;
     event(&world, MEMBERS, 11, 11, &changed);
@@ -463,7 +463,7 @@ TEST(test_a_control_plane_behind_this_node)
 /* The consumer resynchronizes, and the records arrive in two pages. Meanwhile, change
  * notifications still see all old records, and peers that are also synchronizing are directed to
  * a different source. */
-TEST(test_what_was_there_is_served_until_the_new_is_whole)
+TEST(test_old_state_is_served_until_resync_completes)
 {
     struct world world;
     start_serving(&world);
@@ -547,13 +547,13 @@ TEST(test_a_recovery_makes_nothing_whole)
     start(&world);
     let_in(&world, CONTROL_1, HOST_2, 10);
     PASS_UNTIL(&world, world.pull_call);
-    told_all = 0;
+    complete_notifications = 0;
     world.epoch = HM_EPOCH_RECOVERY + 1;
     event(&world, MEMBERS, 11, 11, &raised);
     assert_int_equal(hm_node_view(world.node)->epoch, world.epoch);
-    assert_int_equal(told_all, 0);
+    assert_int_equal(complete_notifications, 0);
     answer_pull(&world, world.pulled_of, 10, 2, 3);
-    assert_int_equal(told_all, 1);
+    assert_int_equal(complete_notifications, 1);
     finish(&world);
 }
 
@@ -679,13 +679,13 @@ TEST(test_the_same_members_again_reload_nothing)
 {
     struct world world;
     start_serving(&world);
-    told_all = 0;
+    complete_notifications = 0;
     for (size_t others = HOST_2; others >= HOST_1; others--) {
         uint64_t call = world.join_call;
         hm_known_members_want_fresh(world.node, 0);
         PASS_UNTIL(&world, world.join_call != call);
         let_in(&world, CONTROL_1, others, 10);
-        assert_int_equal(told_all, others < HOST_2);
+        assert_int_equal(complete_notifications, others < HOST_2);
     }
     finish(&world);
 }

@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *told_to(struct cluster *cluster, size_t number)
+static const char *received_events(struct cluster *cluster, size_t number)
 {
-    static char text[TOLD_BYTES];
+    static char text[EVENT_TEXT_BYTES];
     struct hm_arena arena = {0};
     struct hm_message message;
-    tell(cluster, number, &(struct hm_message){.kind = HM_MSG_withdraw});
+    send_command(cluster, number, &(struct hm_message){.kind = HM_MSG_withdraw});
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_answer, &arena, &message),
         HM_OK);
@@ -27,7 +27,7 @@ static enum hm_status emit_on(struct cluster *cluster, size_t number, const char
     static const uint8_t data[1024];
     struct hm_arena arena = {0};
     struct hm_message message;
-    tell(
+    send_command(
         cluster, number,
         &(struct hm_message){.kind = HM_MSG_emit,
                              .emit = {.name = hm_bytes_of_text(name), .data = {data, data_bytes}}});
@@ -47,7 +47,7 @@ TEST(test_every_role_is_notified_of_events_once_and_in_order)
     start_seven(&cluster);
     size_t before[7];
     for (size_t i = 0; i < 7; i++) {
-        before[i] = strlen(told_to(&cluster, i));
+        before[i] = strlen(received_events(&cluster, i));
     }
     assert_int_equal(emit_on(&cluster, 5, "a", 512), HM_OK); /* a host */
     assert_int_equal(emit_on(&cluster, 0, "b", 0), HM_OK);   /* a control node */
@@ -56,16 +56,16 @@ TEST(test_every_role_is_notified_of_events_once_and_in_order)
     assert_int_equal(emit_on(&cluster, 3, "c", 0), HM_OK); /* a consumer */
     run_for(&cluster, 2000);
     for (size_t i = 0; i < 6; i++) {
-        assert_string_equal(told_to(&cluster, i) + before[i], "ab-c");
+        assert_string_equal(received_events(&cluster, i) + before[i], "ab-c");
     }
     /* Events that a control node replays from its log at startup are not delivered again. */
     hm_node_free(cluster.nodes[1]);
     boot(&cluster, 1);
     run_for(&cluster, 5000);
-    assert_string_equal(told_to(&cluster, 1), "");
+    assert_string_equal(received_events(&cluster, 1), "");
     assert_int_equal(emit_on(&cluster, 1, "d", 0), HM_OK);
     run_for(&cluster, 1000);
-    assert_string_equal(told_to(&cluster, 1), "d");
+    assert_string_equal(received_events(&cluster, 1), "d");
     finish(&cluster);
 }
 
@@ -76,7 +76,7 @@ TEST(test_events_of_one_moment_travel_together)
     start_seven(&cluster);
     size_t leader = leader_of(&cluster);
     size_t before = cluster.datagrams[5];
-    size_t reported = strlen(told_to(&cluster, 5));
+    size_t reported = strlen(received_events(&cluster, 5));
     hm_message_encode(
         &bytes, &(struct hm_message){.kind = HM_MSG_emit,
                                      .emit = {.name = hm_bytes_of_text("e"), .timeout_ms = 1000}});
@@ -85,7 +85,7 @@ TEST(test_events_of_one_moment_travel_together)
     }
     drain(&cluster, leader);
     run_for(&cluster, 100);
-    assert_string_equal(told_to(&cluster, 5) + reported, "eeeeeeeeeeeeeeeeeeee");
+    assert_string_equal(received_events(&cluster, 5) + reported, "eeeeeeeeeeeeeeeeeeee");
     assert_in_range(cluster.datagrams[5] - before, 1, 19);
     hm_buf_fini(&bytes);
     finish(&cluster);
@@ -115,10 +115,10 @@ static void emit_many(struct cluster *cluster, char first, size_t count)
     static const uint8_t data[HM_USER_EVENT_DATA_BYTES_MAX];
     for (size_t i = 0; i < count; i++) {
         char name[] = {(char)(first + (char)(i % 26)), '\0'};
-        tell(cluster, leader_of(cluster),
-             &(struct hm_message){
-                 .kind = HM_MSG_emit,
-                 .emit = {.name = hm_bytes_of_text(name), .data = {data, sizeof data}}});
+        send_command(cluster, leader_of(cluster),
+                     &(struct hm_message){
+                         .kind = HM_MSG_emit,
+                         .emit = {.name = hm_bytes_of_text(name), .data = {data, sizeof data}}});
         if (i % 100 == 0) {
             run_for(cluster, 10);
         }
@@ -137,13 +137,13 @@ static void miss(struct cluster *cluster, size_t number, hm_ms silent, char firs
     run_for(cluster, 4000);
 }
 
-static void expect_told(struct cluster *cluster, size_t number, char first, size_t count)
+static void expect_events(struct cluster *cluster, size_t number, char first, size_t count)
 {
-    char emitted[TOLD_BYTES] = "";
+    char emitted[EVENT_TEXT_BYTES] = "";
     for (size_t i = 0; i < count; i++) {
         emitted[i] = (char)(first + (char)(i % 26));
     }
-    assert_non_null(strstr(told_to(cluster, number), emitted));
+    assert_non_null(strstr(received_events(cluster, number), emitted));
 }
 
 /* Tests an outage so short that the node stays a member, and an outage so long that it must
@@ -153,9 +153,9 @@ TEST(test_a_node_that_skips_ahead_receives_emitted_events)
     struct cluster cluster = {0};
     start_seven(&cluster);
     miss(&cluster, 5, 1, 'a', 1100);
-    expect_told(&cluster, 5, 'a', 1100);
+    expect_events(&cluster, 5, 'a', 1100);
     miss(&cluster, 5, 10000, 'A', 1100);
-    expect_told(&cluster, 5, 'A', 1100);
+    expect_events(&cluster, 5, 'A', 1100);
     finish(&cluster);
 }
 
@@ -180,6 +180,6 @@ TEST(test_a_control_node_that_skips_ahead_is_notified)
     emit_many(&cluster, 'a', 6500);
     size_t follower = leader_of(&cluster) == 0 ? 1 : 0;
     miss(&cluster, follower, 20000, 'A', 2000);
-    expect_told(&cluster, follower, 'A', 2000);
+    expect_events(&cluster, follower, 'A', 2000);
     finish(&cluster);
 }

@@ -128,7 +128,7 @@ static void pass(struct victim *victim, hm_ms duration)
 }
 
 /* The first join authorizes the key, and the second join gets the reply. */
-static void ask_to_join(struct victim *victim, uint8_t number, const struct hm_member *member)
+static void request_join(struct victim *victim, uint8_t number, const struct hm_member *member)
 {
     for (unsigned attempt = 0; attempt < 2; attempt++) {
         say(victim, number, &HM_MSG(join, .call = 1, .member = *member));
@@ -175,7 +175,7 @@ static void start(struct victim *victim, const struct hm_module *module, uint64_
     for (uint8_t i = 0; i < FRIENDS; i++) {
         friends[i] = friend_of(i + 1);
         if (control) {
-            ask_to_join(victim, i + 1, &friends[i]);
+            request_join(victim, i + 1, &friends[i]);
             answer_probes(victim, i + 1);
         }
     }
@@ -325,7 +325,7 @@ static void add_host(struct victim *victim)
     struct hm_member host = friend_of(6);
     host.roles = &role;
     host.feeds = 0;
-    ask_to_join(victim, 6, &host);
+    request_join(victim, 6, &host);
     answer_probes(victim, 6);
     pass(victim, 300);
     assert_non_null(hm_members_find(&hm_node_view(victim->node)->members, &host.id));

@@ -11,11 +11,12 @@
 #include <string.h>
 
 /* Sends a query to a node, and returns the reply, allocated in `arena`. */
-static struct hm_message ask(struct cluster *cluster, size_t number, enum hm_message_kind query,
-                             enum hm_message_kind reply, struct hm_arena *arena)
+static struct hm_message send_query(struct cluster *cluster, size_t number,
+                                    enum hm_message_kind query, enum hm_message_kind reply,
+                                    struct hm_arena *arena)
 {
     struct hm_message message;
-    tell(cluster, number, &(struct hm_message){.kind = query});
+    send_command(cluster, number, &(struct hm_message){.kind = query});
     await_reply(cluster);
     assert_int_equal(hm_message_decode_only(hm_buf_view(&cluster->reply), reply, arena, &message),
                      HM_OK);
@@ -27,7 +28,7 @@ static uint64_t entries(struct cluster *cluster)
 {
     struct hm_arena arena = {0};
     struct hm_message reply =
-        ask(cluster, leader_of(cluster), HM_MSG_control_query, HM_MSG_control_reply, &arena);
+        send_query(cluster, leader_of(cluster), HM_MSG_control_query, HM_MSG_control_reply, &arena);
     hm_arena_fini(&arena);
     return reply.control_reply.last;
 }
@@ -36,7 +37,7 @@ static void expect_refused(struct cluster *cluster, size_t number, const char *w
 {
     struct hm_arena arena = {0};
     struct hm_message reply =
-        ask(cluster, number, HM_MSG_status_query, HM_MSG_status_reply, &arena);
+        send_query(cluster, number, HM_MSG_status_query, HM_MSG_status_reply, &arena);
     struct hm_bytes summary = reply.status_reply.verdict;
     assert_int_equal(reply.status_reply.status, HM_NOT_READY);
     if (!memmem(summary.data, summary.size, why, strlen(why))) {
@@ -226,7 +227,7 @@ TEST(test_a_node_that_is_reached_over_tcp_alone_names_udp)
 
 /* A former leader must not treat a reply as a request, or the two nodes would query each other
  * and the joiner forever. */
-TEST(test_only_the_leader_has_a_joiner_looked_for)
+TEST(test_only_the_leader_requests_a_joiner_probe)
 {
     struct cluster cluster = {0};
     start_seven(&cluster);
@@ -423,13 +424,13 @@ TEST(test_a_join_of_a_member_expires_no_open_request)
     run_for(&cluster, 5000);
     const struct hm_view *view = cluster.nodes[leader_of(&cluster)]->view;
     uint64_t index = view->index;
-    tell(&cluster, 6, &emit);
+    send_command(&cluster, 6, &emit);
     cluster.no_streams[0] = cluster.no_streams[1] = cluster.no_streams[2] = true;
     run_for(&cluster, 2 * DELAY_MS);
     cluster.no_streams[0] = cluster.no_streams[1] = cluster.no_streams[2] = false;
     assert_int_equal(view->index, index);
     (void)hm_outgoing_begin_session(cluster.nodes[6]);
-    tell(&cluster, 6, &emit);
+    send_command(&cluster, 6, &emit);
     run_for(&cluster, 2000);
     assert_int_equal(view->index, index + 2);
     finish(&cluster);

@@ -10,7 +10,7 @@
 
 static void leave(struct cluster *cluster, size_t number)
 {
-    tell(cluster, number, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
+    send_command(cluster, number, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
     run_for(cluster, 12000);
     assert_true(cluster->stopped[number]);
     cluster->dead[number] = true;
@@ -22,7 +22,7 @@ static int fact_of(struct cluster *cluster, size_t number, const char *key)
     struct hm_arena arena = {0};
     struct hm_message reply;
     char text[32] = "";
-    tell(cluster, number, &(struct hm_message){.kind = HM_MSG_status_query});
+    send_command(cluster, number, &(struct hm_message){.kind = HM_MSG_status_query});
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_status_reply, &arena, &reply),
         HM_OK);
@@ -47,7 +47,7 @@ static struct verdict verdict_of(struct cluster *cluster, size_t number)
     struct hm_arena arena = {0};
     struct hm_message reply;
     struct verdict out;
-    tell(cluster, number, &(struct hm_message){.kind = HM_MSG_status_query});
+    send_command(cluster, number, &(struct hm_message){.kind = HM_MSG_status_query});
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_status_reply, &arena, &reply),
         HM_OK);
@@ -226,7 +226,7 @@ TEST(test_not_all_control_nodes_can_leave_at_once)
     struct cluster cluster = {0};
     start_seven(&cluster);
     for (size_t i = 0; i < 3; i++) {
-        tell(&cluster, i, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
+        send_command(&cluster, i, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
     }
     run_for(&cluster, 12000);
     assert_int_equal(cluster.stopped[0] + cluster.stopped[1] + cluster.stopped[2], 2);
@@ -264,7 +264,7 @@ TEST(test_a_leave_that_is_committed_late)
     start_seven(&cluster);
     size_t leader = leader_of(&cluster);
     cluster.dead[(leader + 1) % 3] = cluster.dead[(leader + 2) % 3] = true;
-    tell(&cluster, 6, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
+    send_command(&cluster, 6, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
     expect_answer(&cluster, HM_NO_QUORUM, "remains a member");
     cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = false;
     run_for(&cluster, 20000);
@@ -280,7 +280,7 @@ TEST(test_a_leave_that_no_node_answers)
     struct cluster cluster = {0};
     start_seven(&cluster);
     size_t leader = leader_of(&cluster);
-    tell(&cluster, 6, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
+    send_command(&cluster, 6, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
     while (members(&cluster, (leader + 1) % 3) == 7) {
         size_t kept = 0;
         for (size_t i = 0; i < cluster.packet_count; i++) {
@@ -401,7 +401,7 @@ TEST(test_no_voter_leaves_while_the_quorum_needs_it)
     drain(&cluster, away);
     run_for(&cluster, 1000);
     cluster.dead[away] = true;
-    tell(&cluster, leader, &HM_MSG(leave));
+    send_command(&cluster, leader, &HM_MSG(leave));
     expect_answer(&cluster, HM_DENIED, "is offline");
     finish(&cluster);
 }
@@ -413,7 +413,7 @@ TEST(test_no_voter_leaves_just_after_the_death_of_another)
     start_seven(&cluster);
     size_t leader = leader_of(&cluster), away = (leader + 1) % 3, leaver = (leader + 2) % 3;
     cluster.dead[away] = true;
-    tell(&cluster, leaver, &HM_MSG(leave));
+    send_command(&cluster, leaver, &HM_MSG(leave));
     expect_answer(&cluster, HM_DENIED, "is offline");
     assert_int_equal(members(&cluster, leader), 6); /* although it was removed meanwhile */
     assert_true(hm_raft_has_quorum(cluster.nodes[leader]->control.raft, cluster.now));
@@ -429,7 +429,7 @@ TEST(test_no_voter_leaves_while_another_one_stops)
     hm_node_stop(cluster.nodes[away], cluster.now);
     drain(&cluster, away);
     run_for(&cluster, 10);
-    tell(&cluster, leaver, &HM_MSG(leave));
+    send_command(&cluster, leaver, &HM_MSG(leave));
     assert_int_equal(cluster.nodes[leaver]->phase,
                      HM_PHASE_MEMBER); /* whatever the leader's release */
     expect_answer(&cluster, HM_DENIED, "is offline");

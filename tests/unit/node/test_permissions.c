@@ -550,7 +550,7 @@ TEST(test_a_host_reads_no_values)
 static struct hm_id requester;
 static bool may_command;
 
-static void note_asker(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void record_requester(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     requester = question->from;
     may_command = hm_module_authorize_command(ctx, question);
@@ -568,7 +568,7 @@ static const struct hm_module judge_module = {.abi = HM_MODULE_ABI,
                                               .roles = judge_roles,
                                               .feeds = HM_FEEDS_STATE,
                                               .requests = requests,
-                                              .role_request = note_asker};
+                                              .role_request = record_requester};
 
 TEST(test_a_forwarder_lends_no_permissions)
 {
@@ -576,14 +576,14 @@ TEST(test_a_forwarder_lends_no_permissions)
     begin(&cluster);
     size_t judge = start(&cluster, "j1", &judge_module, false);
     run_for(&cluster, 3000);
-    struct hm_message ask =
+    struct hm_message request =
         HM_MSG(role_call, .call = 7, .role = hm_name_of("judge"), .timeout_ms = 1000);
     const size_t requesters[] = {HOST, DNS};
     for (size_t i = 0; i < HM_COUNT(requesters); i++) {
         struct hm_id id = id_of(&cluster, requesters[i]);
         for (size_t by = 0; by < 4; by++) { /* the control nodes, and itself */
             requester = (struct hm_id){{0}};
-            say(&cluster, by == 3 ? judge : by, requesters[i], &ask);
+            say(&cluster, by == 3 ? judge : by, requesters[i], &request);
             run_for(&cluster, 100);
             assert_true(hm_id_equal(&requester, &id));
             assert_int_equal(may_command, requesters[i] == DNS);
@@ -591,7 +591,7 @@ TEST(test_a_forwarder_lends_no_permissions)
     }
     /* Only a control node may state the origin of a request. */
     struct hm_id host = id_of(&cluster, HOST);
-    say_as(&cluster, judge, HOST, HOST, &ask,
+    say_as(&cluster, judge, HOST, HOST, &request,
            &HM_MSG(call_origin, .requester = id_of(&cluster, 0)));
     assert_true(hm_id_equal(&requester, &host));
     assert_false(may_command);

@@ -71,7 +71,7 @@ static void tick_for(struct survivor *survivor, hm_ms duration)
     }
 }
 
-static void ask(struct survivor *survivor, const struct hm_message *question)
+static void send_request(struct survivor *survivor, const struct hm_message *question)
 {
     struct hm_buf bytes = {0};
     hm_buf_clear(&survivor->reply);
@@ -81,9 +81,9 @@ static void ask(struct survivor *survivor, const struct hm_message *question)
     hm_buf_fini(&bytes);
 }
 
-static void ask_to_recover(struct survivor *survivor)
+static void request_recovery(struct survivor *survivor)
 {
-    ask(survivor, &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
+    send_request(survivor, &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
 }
 
 /* Checks the status of the recovery reply, and that its reason contains `words`. Returns the new
@@ -103,7 +103,7 @@ static uint64_t reported(const struct survivor *survivor, enum hm_status status,
     return epoch;
 }
 
-static uint64_t told_epoch(const struct survivor *survivor)
+static uint64_t reported_epoch(const struct survivor *survivor)
 {
     return reported(survivor, HM_OK, "");
 }
@@ -155,7 +155,7 @@ TEST(test_a_recovery_is_reported_when_it_is_durable)
     assert_false(hm_node_is_leader(survivor.node));
     uint64_t before = survivor.mark;
     survivor.disk_waits = true;
-    ask_to_recover(&survivor);
+    request_recovery(&survivor);
     tick_for(&survivor, 1000);
     assert_int_equal(survivor.reply.size, 0);
     assert_int_equal(survivor.mark, before); /* nothing is published before it is durable */
@@ -164,8 +164,8 @@ TEST(test_a_recovery_is_reported_when_it_is_durable)
     assert_int_equal(hm_node_generation(survivor.node), 0);
 
     /* This early, the node has not replayed its whole log, but still knows its epoch. */
-    ask_to_recover(&survivor);
-    assert_int_equal(told_epoch(&survivor), 1 + HM_EPOCH_RECOVERY);
+    request_recovery(&survivor);
+    assert_int_equal(reported_epoch(&survivor), 1 + HM_EPOCH_RECOVERY);
     assert_int_not_equal(survivor.mark, before);
     kill_survivor(&survivor);
     boot_survivor(&survivor);
@@ -184,7 +184,7 @@ TEST(test_a_recovery_that_the_disk_does_not_take)
         kill_survivor(&survivor);
         boot_survivor(&survivor);
         survivor.disk_fails = true;
-        ask_to_recover(&survivor);
+        request_recovery(&survivor);
         reported(&survivor, HM_IO, "cannot write to the disk");
         if (works_again) {
             survivor.disk_fails = false;
@@ -210,13 +210,14 @@ TEST(test_named_logs_are_waited_for)
     struct hm_name audit = hm_name_of("audit");
     begin(&survivor);
     survivor.last_log = &audit; /* only the log's record reaches the disk */
-    ask(&survivor, &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = audit}});
+    send_request(&survivor,
+                 &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = audit}});
     tick_for(&survivor, 100);
     assert_true(survivor.disk_waits);
     kill_survivor(&survivor);
 
     boot_survivor(&survivor);
-    ask_to_recover(&survivor);
+    request_recovery(&survivor);
     tick_for(&survivor, 1000);
     assert_true(survivor.disk_waits);
     assert_non_null(hm_named_logs_find(survivor.node, &audit));
@@ -272,7 +273,7 @@ static void hear(struct survivor *survivor, const struct hm_member *from,
 }
 
 /* Simulates a control node that requests admission and replies to the leader's probes. */
-static void ask_to_join(struct survivor *survivor)
+static void request_join(struct survivor *survivor)
 {
     struct hm_label role = {.name = hm_name_of("control")};
     struct hm_member member = {.id = peer_id(2),
@@ -300,14 +301,15 @@ TEST(test_it_stays_alone_until_its_logs_are_settled)
     struct survivor survivor;
     struct hm_name audit = hm_name_of("audit");
     begin(&survivor);
-    ask(&survivor, &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = audit}});
+    send_request(&survivor,
+                 &(struct hm_message){.kind = HM_MSG_log_create, .log_create = {.name = audit}});
     tick_for(&survivor, 1000);
     assert_int_equal(recorded_generation(&survivor, &audit), 0);
     kill_survivor(&survivor);
     boot_survivor(&survivor);
-    ask_to_recover(&survivor);
-    told_epoch(&survivor);
-    ask_to_join(&survivor);
+    request_recovery(&survivor);
+    reported_epoch(&survivor);
+    request_join(&survivor);
     uint64_t generation = hm_node_generation(survivor.node);
     for (size_t voters = 1; voters == 1;) {
         bool settled = recorded_generation(&survivor, &audit) == generation;

@@ -15,14 +15,14 @@
 enum { RELAY = 1, SILENCE, RELAY_TO, COMMAND, LOUD };
 
 struct relay {
-    uint64_t ask;
+    uint64_t request_id;
     uint64_t token;
     size_t answered;
 };
 
 static struct hm_id target; /* the target of RELAY_TO */
 
-static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *question)
+static void on_role_request(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     struct relay *relay = hm_module_state(ctx);
     struct hm_name role = {0};
@@ -37,24 +37,25 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_role_request *qu
         hm_free(bytes);
         return;
     }
-    struct hm_outgoing_request ask = {.role = "", .body = question->body, .timeout_ms = 3000};
+    struct hm_outgoing_request request = {.role = "", .body = question->body, .timeout_ms = 3000};
     if (question->number != COMMAND) {
         assert_true(hm_name_set(&role, (const char *)question->body.data, question->body.size));
-        ask.role = role.text;
-        ask.number = SILENCE;
-        ask.body = hm_bytes_of_text("hello");
+        request.role = role.text;
+        request.number = SILENCE;
+        request.body = hm_bytes_of_text("hello");
     }
     if (question->number == RELAY_TO) {
-        ask.node = target;
+        request.node = target;
     }
     relay->token = question->token;
-    assert_int_equal(hm_module_request(ctx, &ask, &relay->ask), HM_OK);
+    assert_int_equal(hm_module_request(ctx, &request, &relay->request_id), HM_OK);
 }
 
-static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply)
+static void on_answered(struct hm_module_ctx *ctx, uint64_t request_id,
+                        const struct hm_reply *reply)
 {
     struct relay *relay = hm_module_state(ctx);
-    assert_int_equal(ask, relay->ask);
+    assert_int_equal(request_id, relay->request_id);
     assert_true(reply->body.size <= HM_MODULE_REQUEST_BYTES_MAX);
     relay->answered++;
     hm_module_reply(ctx, relay->token, reply);
@@ -76,21 +77,23 @@ static const struct hm_module relay_module = {.abi = HM_MODULE_ABI,
                                               .roles = relay_roles,
                                               .state_size = sizeof(struct relay),
                                               .requests = requests,
-                                              .role_request = on_asked,
+                                              .role_request = on_role_request,
                                               .role_reply = on_answered};
 
 /* ---- requests as the CLI sends them ---- */
 
-static void ask_relay(struct cluster *cluster, size_t number, uint32_t what, struct hm_bytes body)
+static void send_relay_request(struct cluster *cluster, size_t number, uint32_t what,
+                               struct hm_bytes body)
 {
     struct hm_message message = HM_MSG(role_call, .role = hm_name_of("relay"), .timeout_ms = 4000,
                                        .number = what, .body = body);
-    tell(cluster, number, &message);
+    send_command(cluster, number, &message);
 }
 
-static void ask_role(struct cluster *cluster, size_t number, uint32_t what, const char *body)
+static void send_role_request(struct cluster *cluster, size_t number, uint32_t what,
+                              const char *body)
 {
-    ask_relay(cluster, number, what, hm_bytes_of_text(body));
+    send_relay_request(cluster, number, what, hm_bytes_of_text(body));
 }
 
 static void expect_body(struct cluster *cluster, const char *body)
@@ -112,21 +115,21 @@ TEST(test_a_role_queries_another)
     run_for(&cluster, 3000);
     /* A request from any node is forwarded to the relay, which queries a dns node. */
     for (size_t i = 0; i < cluster.count; i++) {
-        ask_role(&cluster, i, RELAY, "dns");
+        send_role_request(&cluster, i, RELAY, "dns");
         expect_answer(&cluster, HM_OK, "d");
         expect_body(&cluster, "hello");
     }
     /* A request to a specific node. */
     for (size_t i = 3; i <= 4; i++) {
         target = hm_node_id(cluster.nodes[i]);
-        ask_role(&cluster, relay, RELAY_TO, "dns");
+        send_role_request(&cluster, relay, RELAY_TO, "dns");
         expect_answer(&cluster, HM_OK, cluster.configs[i].name.text);
     }
     target = hm_node_id(cluster.nodes[0]);
-    ask_role(&cluster, relay, RELAY_TO, "dns");
+    send_role_request(&cluster, relay, RELAY_TO, "dns");
     expect_answer(&cluster, HM_UNREACHABLE, "has no role that handles");
     target = (struct hm_id){{77}};
-    ask_role(&cluster, relay, RELAY_TO, "dns");
+    send_role_request(&cluster, relay, RELAY_TO, "dns");
     expect_answer(&cluster, HM_UNREACHABLE, "role dns is not a member");
     finish(&cluster);
 }
@@ -140,14 +143,14 @@ TEST(test_a_role_gets_no_answer_that_is_too_large)
     size_t relay = start(&cluster, "r1", &relay_module, false);
     run_for(&cluster, 3000);
     target = id_of(&cluster, DNS);
-    ask_role(&cluster, relay, RELAY_TO, "dns");
+    send_role_request(&cluster, relay, RELAY_TO, "dns");
     say(&cluster, relay, voice_of(&cluster, DNS),
         &HM_MSG(answer, .call = cluster.nodes[relay]->calls.last_id,
                 .data = {bytes, HM_MODULE_REQUEST_BYTES_MAX + 1}));
     expect_answer(&cluster, HM_TOO_LARGE, "too large");
 
     /* Nor does a command, whose reply a control node forwards. */
-    tell(&cluster, 0, &HM_MSG(role_call, .role = hm_name_of("relay"), .number = SILENCE));
+    send_command(&cluster, 0, &HM_MSG(role_call, .role = hm_name_of("relay"), .number = SILENCE));
     say(&cluster, 0, voice_of(&cluster, relay),
         &HM_MSG(answer, .call = cluster.nodes[0]->calls.last_id,
                 .data = {bytes, HM_MODULE_REQUEST_BYTES_MAX + 1}));
@@ -169,7 +172,7 @@ TEST(test_a_role_that_takes_no_messages)
     for (size_t i = 0; i < cluster.count; i++) {
         struct hm_message message =
             HM_MSG(role_call, .role = hm_name_of("mute"), .timeout_ms = 4000, .number = 1);
-        tell(&cluster, i, &message);
+        send_command(&cluster, i, &message);
         expect_answer(&cluster, HM_NOT_FOUND, "does not accept messages");
     }
     finish(&cluster);
@@ -227,7 +230,7 @@ TEST(test_the_request_table_restricts_each_sender)
     for (uint32_t number = FOR_CLIENTS; number <= UNLISTED; number++) {
         struct hm_message request =
             HM_MSG(role_call, .role = hm_name_of("guarded"), .timeout_ms = 4000, .number = number);
-        tell(&cluster, HOST, &request);
+        send_command(&cluster, HOST, &request);
         expect_answer(&cluster,
                       number == FOR_CLIENTS ? HM_OK
                       : number == UNLISTED  ? HM_WRONG_FEATURE
@@ -285,7 +288,7 @@ TEST(test_nodes_of_this_release_are_queried_first)
     size_t requester = start(&cluster, "c4", &control_module, false);
     run_for(&cluster, 3000);
     for (size_t i = 0; i < 5; i++) {
-        ask_role(&cluster, requester, RELAY, "dns");
+        send_role_request(&cluster, requester, RELAY, "dns");
         expect_answer(&cluster, HM_OK, "d");
     }
     finish(&cluster);
@@ -297,17 +300,18 @@ TEST(test_no_reply)
     start_seven(&cluster);
     size_t relay = start(&cluster, "r1", &relay_module, false);
     run_for(&cluster, 3000);
-    ask_role(&cluster, relay, RELAY, "nothing");
+    send_role_request(&cluster, relay, RELAY, "nothing");
     expect_answer(&cluster, HM_UNREACHABLE, "no member has the nothing role");
-    ask_role(&cluster, relay, RELAY, "relay"); /* the relay itself never replies */
+    send_role_request(&cluster, relay, RELAY, "relay"); /* the relay itself never replies */
     expect_answer(&cluster, HM_TIMEOUT, "role relay did not respond within 3 s");
-    ask_role(&cluster, 0, SILENCE, "");
+    send_role_request(&cluster, 0, SILENCE, "");
     expect_answer(&cluster, HM_UNREACHABLE, "nodes with role relay did not respond within 4 s");
-    ask_role(&cluster, 0, LOUD, "");
+    send_role_request(&cluster, 0, LOUD, "");
     expect_answer(&cluster, HM_TOO_LARGE, "");
     /* The request exceeds the size limit. */
     uint8_t *bytes = hm_alloc(HM_MODULE_REQUEST_BYTES_MAX + 1, 1);
-    ask_relay(&cluster, relay, RELAY, (struct hm_bytes){bytes, HM_MODULE_REQUEST_BYTES_MAX + 1});
+    send_relay_request(&cluster, relay, RELAY,
+                       (struct hm_bytes){bytes, HM_MODULE_REQUEST_BYTES_MAX + 1});
     expect_answer(&cluster, HM_TOO_LARGE, "1048577 bytes");
     hm_free(bytes);
     finish(&cluster);
@@ -324,7 +328,7 @@ TEST(test_a_module_queries_its_node)
     size_t relay = start(&cluster, "r1", &relay_module, false);
     run_for(&cluster, 3000);
     hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_services_query});
-    ask_relay(&cluster, relay, COMMAND, hm_buf_view(&command));
+    send_relay_request(&cluster, relay, COMMAND, hm_buf_view(&command));
     expect_answer(&cluster, HM_OK, "");
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena, &message),
@@ -333,16 +337,16 @@ TEST(test_a_module_queries_its_node)
     assert_int_equal(hm_message_decode_only(inner, HM_MSG_services_reply, &arena, &message), HM_OK);
     assert_int_equal(message.services_reply.instances_count, 2);
     /* An invalid command gets no reply. A rejected command gets an error. */
-    ask_role(&cluster, relay, COMMAND, "x");
+    send_role_request(&cluster, relay, COMMAND, "x");
     expect_answer(&cluster, HM_TIMEOUT, "");
     hm_buf_clear(&command);
     hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_announce});
-    ask_relay(&cluster, relay, COMMAND, hm_buf_view(&command));
+    send_relay_request(&cluster, relay, COMMAND, hm_buf_view(&command));
     expect_answer(&cluster, HM_NOT_FOUND, "run it on a node with the host role");
     /* The same message from another node is rejected. */
     struct hm_message forged = {.kind = HM_MSG_role_call,
                                 .role_call = {.body = hm_buf_view(&command)}};
-    tell(&cluster, relay, &forged);
+    send_command(&cluster, relay, &forged);
     expect_answer(&cluster, HM_NOT_FOUND, "");
     hm_buf_fini(&command);
     hm_arena_fini(&arena);
@@ -356,7 +360,7 @@ TEST(test_a_module_queries_a_node_that_joins)
     struct hm_buf command = {0};
     size_t relay = start(&cluster, "r1", &relay_module, false);
     hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_status_query});
-    ask_relay(&cluster, relay, COMMAND, hm_buf_view(&command));
+    send_relay_request(&cluster, relay, COMMAND, hm_buf_view(&command));
     expect_answer(&cluster, HM_OK, "");
     hm_buf_fini(&command);
     finish(&cluster);
@@ -372,10 +376,10 @@ TEST(test_a_restarted_node_is_queried_before_it_knows_members)
     run_for(&cluster, 3000);
     hm_node_free(cluster.nodes[relay]);
     boot(&cluster, relay);
-    ask_role(&cluster, leader_of(&cluster), RELAY, "dns");
+    send_role_request(&cluster, leader_of(&cluster), RELAY, "dns");
     expect_answer(&cluster, HM_BUSY, "try again");
     run_for(&cluster, 1000);
-    ask_role(&cluster, leader_of(&cluster), RELAY, "dns");
+    send_role_request(&cluster, leader_of(&cluster), RELAY, "dns");
     expect_answer(&cluster, HM_OK, "d");
     finish(&cluster);
 }

@@ -26,9 +26,9 @@ static struct hm_token request_token(struct cluster *cluster, size_t on, uint8_t
                                    .uses = uses,
                                    .roles = &host_role,
                                    .roles_count = 1};
-    tell(cluster, on,
-         &HM_MSG(token_change, .token = hm_state_token_id(terms.public_key), .terms = terms,
-                 .lasts_ms = 3600000, .timeout_ms = 1000));
+    send_command(cluster, on,
+                 &HM_MSG(token_change, .token = hm_state_token_id(terms.public_key), .terms = terms,
+                         .lasts_ms = 3600000, .timeout_ms = 1000));
     return token;
 }
 
@@ -337,7 +337,7 @@ TEST(test_timeout_advice_fits_the_command)
         begin(&cluster);
         size_t leader = leader_of(&cluster);
         cluster.dead[(leader + 1) % 3] = cluster.dead[(leader + 2) % 3] = true;
-        tell(&cluster, leader, &rows[i].command);
+        send_command(&cluster, leader, &rows[i].command);
         expect_answer(&cluster, HM_NO_QUORUM, rows[i].advice);
         finish(&cluster);
     }

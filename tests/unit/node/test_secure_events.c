@@ -83,7 +83,7 @@ TEST(test_an_event_counts_by_the_signature_of_a_control_node)
 
 static void emit(struct cluster *cluster)
 {
-    tell(cluster, leader_of(cluster), &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
+    send_command(cluster, leader_of(cluster), &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
     expect_answer(cluster, HM_OK, "");
 }
 

@@ -17,7 +17,7 @@ static struct hm_lite_key device_key(uint16_t number)
     return hm_lite_key_of((struct hm_bytes){key.public_key, sizeof key.public_key});
 }
 
-static void ask_log(struct cluster *cluster, size_t from, const struct hm_message *request)
+static void send_log_request(struct cluster *cluster, size_t from, const struct hm_message *request)
 {
     hm_outgoing_submit(cluster->nodes[from], request, HM_CALL_KEEP, 0, HM_NEVER);
     drain(cluster, from);
@@ -41,17 +41,18 @@ static void keep_device(struct cluster *cluster, uint16_t number, const char *na
     struct hm_lite lite = {device(number),   hm_name_of(name),
                            addr_of(OUTSIDE), id_of(cluster, OTHER_DNS),
                            LEASE_MS,         .key = device_key(number)};
-    ask_log(cluster, OTHER_DNS,
-            &HM_MSG(request_keep, lite, config_of(number, seq, "video", &config)));
+    send_log_request(cluster, OTHER_DNS,
+                     &HM_MSG(request_keep, lite, config_of(number, seq, "video", &config)));
 }
 
 static void admit_device(struct cluster *cluster, uint16_t number, const char *name)
 {
     struct hm_id id = device(number);
     struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
-    tell(cluster, leader_of(cluster),
-         &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .name = hm_name_of(name), .roles = &lite,
-                 .roles_count = 1, .lite = device_key(number), .timeout_ms = 5000));
+    send_command(cluster, leader_of(cluster),
+                 &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .name = hm_name_of(name),
+                         .roles = &lite, .roles_count = 1, .lite = device_key(number),
+                         .timeout_ms = 5000));
     expect_answer(cluster, HM_OK, "");
     keep_device(cluster, number, name, 2);
     assert_non_null(hm_catalog_host(cluster->nodes[DNS]->catalog, &id));
@@ -59,8 +60,9 @@ static void admit_device(struct cluster *cluster, uint16_t number, const char *n
 
 static void expire(struct cluster *cluster, uint16_t number, const char *name)
 {
-    ask_log(cluster, OTHER_DNS,
-            &HM_MSG(request_lapse, device(number), hm_name_of(name), {1, 3}, .expired = true));
+    send_log_request(
+        cluster, OTHER_DNS,
+        &HM_MSG(request_lapse, device(number), hm_name_of(name), {1, 3}, .expired = true));
 }
 
 /* No keepalive would replace the forged config, because all keepalives have the same version. */
@@ -167,7 +169,7 @@ TEST(test_no_node_takes_a_config_that_no_keepalive_could_have)
                                addr_of(OUTSIDE), id_of(&cluster, OTHER_DNS),
                                LEASE_MS,         .key = device_key(1)};
         say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &HM_MSG(push, state));
-        ask_log(&cluster, OTHER_DNS, &HM_MSG(request_keep, lite, state));
+        send_log_request(&cluster, OTHER_DNS, &HM_MSG(request_keep, lite, state));
         const struct hm_catalog_host *host = hm_catalog_host(cluster.nodes[DNS]->catalog, &lite.id);
         assert_true(host && host->version.boot == 1 && host->committed.boot == 1);
     }

@@ -85,9 +85,10 @@ TEST(test_nothing_is_sent_to_a_false_control_node)
     begin(&cluster);
     struct voice real = voice_of(&cluster, 0);
     for (size_t i = 1; i < cluster.count; i++) {
-        assert_true(is_told_all(cluster.nodes[i], &real.id, &real.key));
-        assert_false(is_told_all(cluster.nodes[i], &real.id, &key_of(&cluster, HOST)->id));
-        assert_false(is_told_all(cluster.nodes[i], &real.id, &(struct hm_id){{0}}));
+        assert_true(gets_unrestricted_data(cluster.nodes[i], &real.id, &real.key));
+        assert_false(
+            gets_unrestricted_data(cluster.nodes[i], &real.id, &key_of(&cluster, HOST)->id));
+        assert_false(gets_unrestricted_data(cluster.nodes[i], &real.id, &(struct hm_id){{0}}));
     }
     finish(&cluster);
 }
@@ -217,8 +218,8 @@ TEST(test_only_the_log_reports_that_keys_have_changed)
 {
     struct cluster cluster;
     begin(&cluster);
-    tell(&cluster, HOST,
-         &HM_MSG(emit, .name = hm_bytes_of_text(HM_KEYS_EVENT), .timeout_ms = 1000));
+    send_command(&cluster, HOST,
+                 &HM_MSG(emit, .name = hm_bytes_of_text(HM_KEYS_EVENT), .timeout_ms = 1000));
     expect_answer(&cluster, HM_DENIED, HM_KEYS_EVENT);
     finish(&cluster);
 }
@@ -323,18 +324,20 @@ static struct credentials credentials_of(const struct cluster *cluster, struct v
 }
 
 /* Sends a host a list that contains only the sender. Returns true if the host trusts the sender. */
-static bool list_counts(struct cluster *cluster, struct voice from, struct credentials shown)
+static bool list_counts(struct cluster *cluster, struct voice from,
+                        struct credentials sender_credentials)
 {
     struct hm_node *node = cluster->nodes[OTHER];
     struct hm_node_with_key own = {from.id, from.key, from.addr, true};
     uint8_t certificate[HM_SIGNATURE_BYTES];
-    if (shown.root) {
-        hm_certificate_issue(shown.root, shown.cluster, &shown.key, certificate);
+    if (sender_credentials.root) {
+        hm_certificate_issue(sender_credentials.root, sender_credentials.cluster,
+                             &sender_credentials.key, certificate);
     }
     say(cluster, OTHER, from,
         &HM_MSG(trusted_nodes, .call = call_for_intruder(cluster, OTHER), .cluster = node->cluster,
-                .date = shown.date, .nodes = &own, .nodes_count = 1,
-                .certificate = {certificate, shown.root ? sizeof certificate : 0}));
+                .date = sender_credentials.date, .nodes = &own, .nodes_count = 1,
+                .certificate = {certificate, sender_credentials.root ? sizeof certificate : 0}));
     return hm_trust_is_control(node, &from.key);
 }
 
@@ -352,8 +355,8 @@ TEST(test_a_list_needs_a_control_certificate)
     bad[2].cluster = 0;
     bad[3].key = unknown_peer(2).key;
     bad[4].date = cluster.nodes[OTHER]->trust->date; /* a former control node */
-    HM_EACH(bad, HM_COUNT(bad), shown) {
-        assert_false(list_counts(&cluster, outside, *shown));
+    HM_EACH(bad, HM_COUNT(bad), sender_credentials) {
+        assert_false(list_counts(&cluster, outside, *sender_credentials));
     }
     assert_false(list_counts(&cluster, in_name_of(&cluster, 0), bad[0]));
     assert_false(list_counts(&cluster, voice_of(&cluster, DNS), bad[0]));
@@ -481,7 +484,7 @@ TEST(test_a_revoked_dns_server_is_ignored)
 }
 
 /* Sends the next event of a feed to the DNS server, from the second DNS server. */
-static void tell_event(struct cluster *cluster, uint8_t feed, const struct hm_message *message)
+static void send_feed_event(struct cluster *cluster, uint8_t feed, const struct hm_message *message)
 {
     mislead(cluster, DNS, voice_of(cluster, OTHER_DNS), feed, message);
 }
@@ -497,10 +500,10 @@ static void hide_control_nodes(bool bootstraps)
     struct hm_member member = *member_with(&cluster, revoked.id);
     member.roles = &control;
     member.roles_count = 1;
-    tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
+    send_feed_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
     for (size_t i = 0; i < 20; i++) {
-        tell_event(&cluster, HM_FEED_MEMBERS,
-                   &HM_MSG(member_left, *member_with(&cluster, id_of(&cluster, i % 3))));
+        send_feed_event(&cluster, HM_FEED_MEMBERS,
+                        &HM_MSG(member_left, *member_with(&cluster, id_of(&cluster, i % 3))));
         assert_true(event_counts(&cluster, revoked) || i > 0);
     }
     assert_int_equal(view_of(&cluster, DNS)->members.count, 4);
@@ -539,9 +542,9 @@ TEST(test_false_records_revoke_no_control_node)
     for (size_t i = 0; i < 21; i++) {
         HM_LOCAL(hm_buf, key);
         hm_buf_printf(&key, "key/%s", HM_ID_TEXT(&key_of(&cluster, i % 3)->id));
-        tell_event(&cluster, HM_FEED_MEMBERS,
-                   &HM_MSG(member_left, *member_with(&cluster, id_of(&cluster, i % 3))));
-        tell_event(
+        send_feed_event(&cluster, HM_FEED_MEMBERS,
+                        &HM_MSG(member_left, *member_with(&cluster, id_of(&cluster, i % 3))));
+        send_feed_event(
             &cluster, HM_FEED_STATE,
             &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_PERMITS), hm_buf_view(&key),
                                                true, hm_buf_view(&value)}));
@@ -554,7 +557,7 @@ TEST(test_false_records_revoke_no_control_node)
 }
 
 /* Requests the secret of the dns role. Returns true if the request was not rejected. */
-static bool secret_is_asked(struct cluster *cluster, size_t to, struct voice from, size_t of)
+static bool may_request_secret(struct cluster *cluster, size_t to, struct voice from, size_t of)
 {
     uint64_t refusals = cluster->warnings + cluster->nodes[to]->dropped;
     say_both(cluster, to, from,
@@ -575,11 +578,11 @@ TEST(test_the_log_decides_who_gets_a_secret)
     struct hm_member member = *member_with(&cluster, intruder.id);
     member.roles = roles;
     member.roles_count = HM_COUNT(roles);
-    tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
-    assert_false(secret_is_asked(&cluster, DNS, intruder, DNS));
-    assert_false(secret_is_asked(&cluster, 0, intruder, DNS));
-    assert_false(secret_is_asked(&cluster, 0, voice_of(&cluster, OTHER_DNS), HOST));
-    assert_true(secret_is_asked(&cluster, 0, voice_of(&cluster, OTHER_DNS), DNS));
+    send_feed_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
+    assert_false(may_request_secret(&cluster, DNS, intruder, DNS));
+    assert_false(may_request_secret(&cluster, 0, intruder, DNS));
+    assert_false(may_request_secret(&cluster, 0, voice_of(&cluster, OTHER_DNS), HOST));
+    assert_true(may_request_secret(&cluster, 0, voice_of(&cluster, OTHER_DNS), DNS));
     finish(&cluster);
 }
 
@@ -599,9 +602,9 @@ TEST(test_commands_cannot_send_peer_requests)
     HM_LOCAL(hm_arena, arena);
     begin(&cluster);
     HM_EACH(questions, HM_COUNT(questions), one) {
-        tell(&cluster, 0,
-             &HM_MSG(role_call, .call = 1, .role = hm_name_of("dns"), .source = one->source,
-                     .node = id_of(&cluster, OTHER_DNS), .number = one->number));
+        send_command(&cluster, 0,
+                     &HM_MSG(role_call, .call = 1, .role = hm_name_of("dns"), .source = one->source,
+                             .node = id_of(&cluster, OTHER_DNS), .number = one->number));
         run_for(&cluster, 100);
         assert_int_equal(
             hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena, &reply),
@@ -637,26 +640,26 @@ TEST(test_a_false_role_runs_no_command)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct hm_message ask = command_for_dns(&cluster);
+    struct hm_message request = command_for_dns(&cluster);
     struct voice intruder = voice_of(&cluster, HOST);
     struct hm_label roles[] = {control, {hm_name_of("dns")}};
     struct hm_member member = *member_with(&cluster, intruder.id);
     member.roles = roles;
     member.roles_count = HM_COUNT(roles);
-    tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
+    send_feed_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
     cluster.nodes[DNS]->provenance.records = HM_STATE_FROM_PEER;
-    say(&cluster, DNS, intruder, &ask);
-    say_both(&cluster, DNS, intruder, &ask, &HM_MSG(call_origin, id_of(&cluster, 0)));
-    say(&cluster, 0, intruder, &ask);
+    say(&cluster, DNS, intruder, &request);
+    say_both(&cluster, DNS, intruder, &request, &HM_MSG(call_origin, id_of(&cluster, 0)));
+    say(&cluster, 0, intruder, &request);
     run_for(&cluster, 100);
     assert_int_equal(commands, 0);
-    tell(&cluster, HOST, &ask);
+    send_command(&cluster, HOST, &request);
     expect_answer(&cluster, HM_NOT_READY, "loaded the members and records");
     assert_int_equal(commands, 0);
 
     /* Nor does the DNS server forward a command under its own identity. */
     uint64_t index = view_of(&cluster, 0)->index;
-    tell(&cluster, 0, &HM_MSG(log_create, .name = hm_name_of("orders")));
+    send_command(&cluster, 0, &HM_MSG(log_create, .name = hm_name_of("orders")));
     expect_answer(&cluster, HM_OK, "");
     run_for(&cluster, 1000);
     assert_true(view_of(&cluster, 0)->index > index);
@@ -671,16 +674,16 @@ TEST(test_a_command_of_a_true_role_needs_no_control_node)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct hm_message ask = command_for_dns(&cluster);
-    tell(&cluster, OTHER_DNS, &ask);
+    struct hm_message request = command_for_dns(&cluster);
+    send_command(&cluster, OTHER_DNS, &request);
     expect_answer(&cluster, HM_OK, "");
-    tell(&cluster, 1, &ask);
+    send_command(&cluster, 1, &request);
     expect_answer(&cluster, HM_OK, "");
-    tell(&cluster, HOST, &ask);
+    send_command(&cluster, HOST, &request);
     expect_answer(&cluster, HM_DENIED, "run it on");
     assert_int_equal(commands, 2);
     cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = true;
-    tell(&cluster, OTHER_DNS, &ask);
+    send_command(&cluster, OTHER_DNS, &request);
     expect_answer(&cluster, HM_OK, "");
     finish(&cluster);
 }
@@ -692,7 +695,8 @@ TEST(test_a_request_that_many_have_overtaken_is_made)
     begin(&cluster);
     uint64_t before = view_of(&cluster, 0)->index;
     for (int i = 0; i < 120; i++) {
-        tell(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 5000));
+        send_command(&cluster, OTHER,
+                     &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 5000));
     }
     run_for(&cluster, 5000);
     assert_int_equal(view_of(&cluster, 0)->index - before, 120);
@@ -735,8 +739,8 @@ TEST(test_a_host_lends_no_node_its_membership)
 
     /* The node does not send its own requests to the attacker either. */
     for (int i = 0; i < 40; i++) {
-        tell(&cluster, OTHER,
-             i % 2 ? &HM_MSG(log_list) : &HM_MSG(log_query, .name = hm_name_of("orders")));
+        send_command(&cluster, OTHER,
+                     i % 2 ? &HM_MSG(log_list) : &HM_MSG(log_query, .name = hm_name_of("orders")));
         struct hm_calls *calls = &cluster.nodes[OTHER]->calls;
         assert_false(hm_id_equal(&hm_calls_find(calls, calls->last_id)->peer.id, &ghost.id));
     }
@@ -767,7 +771,7 @@ TEST(test_no_node_has_a_node_answer_itself)
     struct voice intruder = voice_of(&cluster, HOST);
     intruder.addr = addr_of(DNS);
     cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = true;
-    tell(&cluster, DNS, &HM_MSG(log_delete, .name = hm_name_of("orders")));
+    send_command(&cluster, DNS, &HM_MSG(log_delete, .name = hm_name_of("orders")));
     say(&cluster, DNS, intruder,
         &HM_MSG(role_call, .call = cluster.nodes[DNS]->calls.last_id, .role = hm_name_of("dns")));
     expect_answer(&cluster, HM_UNREACHABLE, "did not respond");

@@ -18,8 +18,8 @@
 #include "tests/unit/secure_world.h"
 
 /* Sends a node the next event of the `members` feed. */
-static void tell_event(struct cluster *cluster, size_t to, struct voice from,
-                       const struct hm_message *event)
+static void send_feed_event(struct cluster *cluster, size_t to, struct voice from,
+                            const struct hm_message *event)
 {
     mislead(cluster, to, from, HM_FEED_MEMBERS, event);
 }
@@ -53,7 +53,7 @@ TEST(test_a_dns_server_lends_no_node_its_permissions)
     struct hm_member wish = *member_with(&cluster, other.id);
     wish.roles = &(struct hm_label){hm_name_of("control")};
     wish.roles_count = 1;
-    tell_event(&cluster, DNS, other, &HM_MSG(member_changed, wish));
+    send_feed_event(&cluster, DNS, other, &HM_MSG(member_changed, wish));
     assert_true(hm_peers_is_control(cluster.nodes[DNS], &other.id));
     uint64_t index = view_of(&cluster, 0)->index;
     submit(&cluster, DNS, other, id_of(&cluster, DNS),
@@ -70,13 +70,14 @@ TEST(test_a_host_queries_no_false_member_of_a_role)
     begin(&cluster);
     struct voice ghost = unknown_peer(1);
     struct hm_label dns = {hm_name_of("dns")};
-    tell_event(&cluster, OTHER, ghost,
-               &HM_MSG(member_joined, join_of(&cluster, ghost, "ghost", &dns).join.member));
+    send_feed_event(&cluster, OTHER, ghost,
+                    &HM_MSG(member_joined, join_of(&cluster, ghost, "ghost", &dns).join.member));
     assert_non_null(hm_members_find(&view_of(&cluster, OTHER)->members, &ghost.id));
     size_t direct = 0;
     for (int i = 0; i < 40; i++) {
-        tell(&cluster, OTHER,
-             &HM_MSG(role_call, .role = dns.name, .node = i % 2 ? ghost.id : (struct hm_id){{0}}));
+        send_command(
+            &cluster, OTHER,
+            &HM_MSG(role_call, .role = dns.name, .node = i % 2 ? ghost.id : (struct hm_id){{0}}));
         const struct hm_id *requested = &last_call(&cluster, OTHER)->peer.id;
         assert_false(hm_id_equal(requested, &ghost.id));
         direct += !hm_peers_is_control(cluster.nodes[0], requested);
@@ -87,8 +88,8 @@ TEST(test_a_host_queries_no_false_member_of_a_role)
      * member. */
     struct hm_member moved = *member_with(&cluster, id_of(&cluster, DNS));
     moved.feeds = 0;
-    tell_event(&cluster, OTHER, ghost, &HM_MSG(member_changed, moved));
-    assert_false(is_told_all(cluster.nodes[OTHER], &moved.id, &ghost.key));
+    send_feed_event(&cluster, OTHER, ghost, &HM_MSG(member_changed, moved));
+    assert_false(gets_unrestricted_data(cluster.nodes[OTHER], &moved.id, &ghost.key));
     finish(&cluster);
 }
 
@@ -100,7 +101,7 @@ TEST(test_a_report_counts_for_the_address_in_the_log_alone)
     struct hm_member moved = *member_with(&cluster, id_of(&cluster, HOST));
     moved.addr = addr_of(OUTSIDE);
     moved.joined ^= hm_hash(moved.addr.port, (struct hm_bytes){moved.addr.ip, 4});
-    tell_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, moved));
+    send_feed_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, moved));
     struct hm_failure_decision *decision =
         &cluster.nodes[leader_of(&cluster)]->member_removal->decision;
     run_for(&cluster, 20000);
@@ -119,7 +120,7 @@ TEST(test_no_node_has_the_request_of_another_refused)
     HM_LOCAL(hm_buf, body);
     hm_message_encode(&body, &HM_MSG(request_emit, .name = hm_bytes_of_text("deploy")));
     size_t leader = leader_of(&cluster);
-    tell(&cluster, leader, &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
+    send_command(&cluster, leader, &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
     say(&cluster, leader, unknown_peer(1),
         &HM_MSG(submit, .call = last_call(&cluster, leader)->id, .session = id_of(&cluster, leader),
                 .request = hm_buf_view(&body)));
@@ -287,7 +288,7 @@ static bool has_status_field(struct cluster *cluster, size_t number, const char 
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply;
-    tell(cluster, number, &HM_MSG(status_query));
+    send_command(cluster, number, &HM_MSG(status_query));
     await_reply(cluster);
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&cluster->reply), HM_MSG_status_reply, &arena, &reply),
@@ -319,11 +320,11 @@ TEST(test_only_a_control_node_makes_a_node_give_up_its_key)
     finish(&cluster);
 }
 
-static size_t asks;
+static size_t scheduled_joins;
 
-static void count_ask(struct hm_node *, const struct hm_addr *)
+static void count_join(struct hm_node *, const struct hm_addr *)
 {
-    asks++;
+    scheduled_joins++;
 }
 
 TEST(test_a_node_that_once_waited_follows_a_recovery_at_any_address)
@@ -338,12 +339,12 @@ TEST(test_a_node_that_once_waited_follows_a_recovery_at_any_address)
     struct hm_node *node = cluster.nodes[number];
     assert_int_equal(node->phase, HM_PHASE_MEMBER);
     struct hm_upward watched = *node->upward;
-    watched.asks = count_ask;
+    watched.schedule_join = count_join;
     node->upward = &watched;
     hm_phase_enter(node, HM_PHASE_JOINING, "test");
     say(&cluster, number, unknown_peer(1),
         &HM_MSG(generation, node->cluster, (uint64_t)(1 + HM_EPOCH_RECOVERY) << 32));
-    assert_int_equal(asks, 1);
+    assert_int_equal(scheduled_joins, 1);
     finish(&cluster);
 }
 
@@ -402,10 +403,10 @@ TEST(test_what_was_found_at_one_address_does_not_count_for_another)
     begin(&cluster);
     struct hm_member member = *member_with(&cluster, id_of(&cluster, HOST)), moved = member;
     moved.addr = addr_of(OUTSIDE);
-    tell_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, moved));
+    send_feed_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, moved));
     run_for(&cluster, 10000);
     assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &member.id), HM_SWIM_STATE_GONE);
-    tell_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, member));
+    send_feed_event(&cluster, OTHER, unknown_peer(1), &HM_MSG(member_changed, member));
     assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &member.id), HM_SWIM_STATE_ALIVE);
     finish(&cluster);
 }

@@ -109,7 +109,7 @@ TEST(test_receivers_enforce_the_syntax)
 static clock_t measure_query(struct cluster *cluster)
 {
     clock_t start_time = clock();
-    tell(cluster, leader_of(cluster), &HM_MSG(services_query));
+    send_command(cluster, leader_of(cluster), &HM_MSG(services_query));
     await_reply(cluster);
     return clock() - start_time;
 }

@@ -267,8 +267,8 @@ TEST(test_what_is_allowed_is_granted)
     free_state(state);
 }
 
-static struct hm_outcome ask_for(struct hm_state *state, uint8_t number, uint64_t seq,
-                                 const struct hm_claim *claims, uint32_t count)
+static struct hm_outcome request_vhosts(struct hm_state *state, uint8_t number, uint64_t seq,
+                                        const struct hm_claim *claims, uint32_t count)
 {
     return apply(state, number, 0,
                  &(struct hm_message){.kind = HM_MSG_request_host,
@@ -345,10 +345,10 @@ TEST(test_what_was_granted_stays_when_its_replacement_is_refused)
     const struct hm_claim more[] = {claim_of("new.example", "web"),
                                     claim_of("more.corp.internal", "web"),
                                     claim_of("old.corp.internal", "other")};
-    ask_for(state, 2, 4, more, 2);
+    request_vhosts(state, 2, 4, more, 2);
     assert_string_equal(owner_of(state, "old.corp.internal"), "web");
     assert_string_equal(owner_of(state, "more.corp.internal"), "web");
-    ask_for(state, 2, 5, more, 3);
+    request_vhosts(state, 2, 5, more, 3);
     assert_string_equal(owner_of(state, "old.corp.internal"), "other");
 
     /* Retained names are released when a new claim is granted, or when the service is removed. */
@@ -398,7 +398,7 @@ TEST(test_each_service_learns_its_own_grants)
     const struct hm_claim claims[] = {claim_of("fine.test", "fine"), claim_of("web.example", "web"),
                                       claim_of("theirs.test", "web"),
                                       claim_of("theirs.test", "api")};
-    struct hm_outcome outcome = ask_for(state, 2, 2, claims, 4);
+    struct hm_outcome outcome = request_vhosts(state, 2, 2, claims, 4);
     static const char both[] =
         "web.example is outside vhosts_allow (test); also refused: theirs.test";
     assert_string_equal(outcome.reason, both);
@@ -408,12 +408,12 @@ TEST(test_each_service_learns_its_own_grants)
                    "api.test");
     expect_refusal(&outcome, "fine", NULL, NULL);
     /* The same again. */
-    outcome = ask_for(state, 2, 2, claims, 4);
+    outcome = request_vhosts(state, 2, 2, claims, 4);
     expect_refusal(&outcome, "api",
                    "theirs.test belongs to service theirs; earlier virtual hosts are kept",
                    "api.test");
     expect_refusal(&outcome, "web", both, NULL);
-    outcome = ask_for(state, 2, 3, claims, 1);
+    outcome = request_vhosts(state, 2, 3, claims, 1);
     assert_int_equal(outcome.data.size, 0);
     assert_string_equal(outcome.reason, "");
     free_state(state);
@@ -430,7 +430,7 @@ TEST(test_a_host_learns_the_number_of_its_refusals)
         snprintf(keys[i], sizeof keys[i], "shop-%02u.in-many.example", i);
         claims[i] = claim_of(keys[i], "web");
     }
-    assert_string_equal(ask_for(state, 2, 1, claims, 20).reason,
+    assert_string_equal(request_vhosts(state, 2, 1, claims, 20).reason,
                         "shop-00.in-many.example is outside vhosts_allow (test); also refused: "
                         "shop-01.in-many.example, shop-02.in-many.example, "
                         "shop-03.in-many.example, shop-04.in-many.example, "
@@ -452,7 +452,7 @@ TEST(test_reservations_are_bounded)
             snprintf(keys[i], sizeof keys[i], "n%u-%u.test", turn, i);
             claims[i] = claim_of(keys[i], "flood");
         }
-        assert_int_equal(ask_for(state, 3, turn + 1, claims, 1000).status, HM_OK);
+        assert_int_equal(request_vhosts(state, 3, turn + 1, claims, 1000).status, HM_OK);
         if (turn == 18) {
             fail_host(state, 2);
         }
@@ -476,9 +476,9 @@ TEST(test_a_host_with_too_many_keeps_what_it_has)
         claims[i] = claim_of(keys[i], "web");
     }
     claims[HM_STATE_CLAIMS_MAX + 1] = claims[0];
-    ask_for(state, 2, 1, claims, HM_STATE_CLAIMS_MAX + 1);
+    request_vhosts(state, 2, 1, claims, HM_STATE_CLAIMS_MAX + 1);
     assert_string_equal(owner_of(state, keys[HM_STATE_CLAIMS_MAX]), "nobody");
-    assert_int_equal(ask_for(state, 2, 2, claims + 1, HM_STATE_CLAIMS_MAX + 1).events, 1);
+    assert_int_equal(request_vhosts(state, 2, 2, claims + 1, HM_STATE_CLAIMS_MAX + 1).events, 1);
     free_state(state);
 }
 

@@ -140,7 +140,7 @@ static struct hm_bytes view_of(const struct exchange *exchange)
     return (struct hm_bytes){exchange->frame, sizeof exchange->frame};
 }
 
-static void ask(struct exchange *exchange, const char *body)
+static void build_request(struct exchange *exchange, const char *body)
 {
     *exchange = (struct exchange){.key = key_of(1), .secret = {55}};
     exchange->token = token_of(&exchange->key, 2);
@@ -186,7 +186,7 @@ TEST(test_a_token_gives_the_key)
     struct exchange exchange;
     struct hm_bytes body;
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
-    ask(&exchange, "who I am");
+    build_request(&exchange, "who I am");
     hm_token_public(&exchange.token, public_key);
     assert_int_equal(
         hm_enroll_read(exchange.key_hash, view_of(&exchange), &exchange.question, &body), HM_OK);
@@ -206,7 +206,7 @@ TEST(test_a_recording_and_the_token_open_nothing)
 {
     struct exchange exchange;
     const uint8_t guess[HM_ENROLL_SECRET_BYTES] = {56};
-    ask(&exchange, "x");
+    build_request(&exchange, "x");
     answer(&exchange, true, "welcome");
     assert_string_equal(open_answer(&exchange, &exchange.token, guess, true), "");
     /* The reply to one request is not valid for the next request. */
@@ -225,7 +225,7 @@ TEST(test_others_cannot_answer)
     struct hm_key other = key_of(9);
     struct hm_bytes body;
     uint8_t other_hash[HM_TOKEN_HASH_BYTES];
-    ask(&exchange, "x");
+    build_request(&exchange, "x");
     hm_token_hash_key(&other, other_hash);
     assert_int_equal(hm_enroll_read(other_hash, view_of(&exchange), &exchange.question, &body),
                      HM_UNSEALED);
@@ -284,7 +284,7 @@ TEST(test_a_token_holder_cannot_substitute_the_key)
 {
     struct exchange exchange;
     const struct hm_key evil = key_of(66);
-    ask(&exchange, "x");
+    build_request(&exchange, "x");
     answer(&exchange, true, "welcome");
     forge_answer(&exchange, &exchange.key); /* anyone with the real key is a member */
     assert_string_equal(open_answer(&exchange, &exchange.token, exchange.secret, true), "yes");
@@ -321,8 +321,8 @@ TEST(test_the_root_key_signs_an_answer_for_one_request)
     struct hm_root_key root, other_root;
     hm_root_key_init(&root, (uint8_t[HM_KEY_BYTES]){1});
     hm_root_key_init(&other_root, (uint8_t[HM_KEY_BYTES]){2});
-    ask(&exchange, "x");
-    ask(&other, "y");
+    build_request(&exchange, "x");
+    build_request(&other, "y");
     memcpy(exchange.key.root, root.public_key, sizeof exchange.key.root);
     assert_true(is_authentic(&root, &exchange, &exchange));
     assert_false(is_authentic(&other_root, &exchange, &exchange));
@@ -334,7 +334,7 @@ TEST(test_modified_datagrams_are_rejected)
     struct exchange exchange;
     struct hm_enroll_request question;
     struct hm_bytes body;
-    ask(&exchange, "who I am");
+    build_request(&exchange, "who I am");
     answer(&exchange, true, "welcome");
     size_t used = 116 + strlen("who I am"); /* the rest is padding */
     for (size_t i = 0; i < used; i++) {
@@ -360,7 +360,7 @@ TEST(test_a_token_signs_for_itself_alone)
     struct hm_enroll_request question;
     struct hm_bytes body;
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
-    ask(&exchange, "x");
+    build_request(&exchange, "x");
     struct hm_token valid = token_of(&exchange.key, 3);
     hm_token_public(&valid, public_key);
     assert_int_equal(hm_enroll_read(exchange.key_hash, view_of(&exchange), &question, &body),

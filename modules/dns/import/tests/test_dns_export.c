@@ -25,7 +25,7 @@ TEST(test_an_export_continues_after_a_name)
         struct hm_buf body = {0};
         hm_wire_put_bytes(&body, hm_dns_name_bytes(&zone));
         hm_wire_put_bytes(&body, rows[i].after);
-        ask_role(&running, HM_DNS_REQUEST_EXPORT, &body);
+        send_role_request(&running, HM_DNS_REQUEST_EXPORT, &body);
         expect_answer(&running, rows[i].answer);
     }
     stop(&running);

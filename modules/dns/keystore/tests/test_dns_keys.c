@@ -32,13 +32,14 @@ static void start_node(struct running *running)
     put_member(running, 3, "dns");
 }
 
-static void ask_key(struct running *running, enum hm_dns_key_action action, const char *name)
+static void send_key_request(struct running *running, enum hm_dns_key_action action,
+                             const char *name)
 {
     struct hm_buf body = {0};
-    struct hm_dns_key_request ask = {.action = action, .name = hm_bytes_of_text(name)};
-    ask.secret = hm_bytes_of_text(action == HM_DNS_KEY_ADD ? SECRET : "");
-    hm_dns_key_request_write(&ask, &body);
-    ask_role(running, HM_DNS_REQUEST_KEY, &body);
+    struct hm_dns_key_request request = {.action = action, .name = hm_bytes_of_text(name)};
+    request.secret = hm_bytes_of_text(action == HM_DNS_KEY_ADD ? SECRET : "");
+    hm_dns_key_request_write(&request, &body);
+    send_role_request(running, HM_DNS_REQUEST_KEY, &body);
 }
 
 static void expect_answer(struct running *running, const char *text)
@@ -60,7 +61,7 @@ TEST(test_first_key)
     struct running running = {0};
     start_node(&running);
     assert_int_equal(running.ctx.kept.size, 0); /* no secret exists until a key is needed */
-    ask_key(&running, HM_DNS_KEY_ADD, "ns2");
+    send_key_request(&running, HM_DNS_KEY_ADD, "ns2");
     assert_int_equal(running.ctx.kept.size, 32);
     commit(&running);
     commit(&running);
@@ -68,7 +69,7 @@ TEST(test_first_key)
     const struct hm_record *record = find(&running, HM_DNS_SCOPE_KEYS, "tsig ns2");
     assert_non_null(record);
     assert_false(holds(record->value, "0123"));
-    ask_key(&running, HM_DNS_KEY_SHOW, "ns2");
+    send_key_request(&running, HM_DNS_KEY_SHOW, "ns2");
     assert_true(holds(hm_buf_view(&running.ctx.body), SECRET));
     /* A peer cannot obtain the key this way, because its dns role may come from a forged event. */
     HM_LOCAL(hm_buf, show);
@@ -82,30 +83,30 @@ TEST(test_first_key)
                                                                    .body = hm_buf_view(&show),
                                                                    .token = TOKEN});
     assert_false(holds(hm_buf_view(&running.ctx.body), SECRET));
-    ask_key(&running, HM_DNS_KEY_LIST, "");
+    send_key_request(&running, HM_DNS_KEY_LIST, "");
     assert_true(holds(hm_buf_view(&running.ctx.body), "ns2"));
     assert_false(holds(hm_buf_view(&running.ctx.body), "0123"));
-    ask_key(&running, HM_DNS_KEY_ADD, "ns2");
+    send_key_request(&running, HM_DNS_KEY_ADD, "ns2");
     expect_answer(&running, "key ns2 already exists");
 
     /* A key record that is copied to a different name is not a valid key. */
     struct hm_bytes copy = hm_bytes_copy(record->value);
     put_record(&running, HM_DNS_SCOPE_KEYS, "tsig ns3", copy);
     hm_bytes_free(copy);
-    ask_key(&running, HM_DNS_KEY_SHOW, "ns3");
+    send_key_request(&running, HM_DNS_KEY_SHOW, "ns3");
     assert_false(holds(hm_buf_view(&running.ctx.body), SECRET));
     expect_fact(&running, "dns.keys=readable");
     stop(&running);
 }
 
 /* Replies with `secret` to the request that the node sent to a peer. */
-static void tell_secret(struct running *running, const uint8_t secret[32])
+static void reply_with_secret(struct running *running, const uint8_t secret[32])
 {
     uint8_t sealed[32 + crypto_box_SEALBYTES];
     assert_int_equal(running->ctx.requested.size, crypto_box_PUBLICKEYBYTES);
-    assert_int_equal(running->ctx.asked_node.bytes[0], 3);
+    assert_int_equal(running->ctx.request_target.bytes[0], 3);
     assert_int_equal(crypto_box_seal(sealed, secret, 32, running->ctx.requested.data), 0);
-    hm_module.role_reply(&running->ctx, running->ctx.asks,
+    hm_module.role_reply(&running->ctx, running->ctx.request_count,
                          &(struct hm_reply){.status = HM_OK, .body = {sealed, sizeof sealed}});
 }
 
@@ -116,19 +117,19 @@ TEST(test_two_secrets)
     uint8_t other[32] = "another node's secret, of 32 byt";
     uint8_t hash[32];
     start_node(&running);
-    ask_key(&running, HM_DNS_KEY_ADD, "ns2");
+    send_key_request(&running, HM_DNS_KEY_ADD, "ns2");
     crypto_generichash(hash, sizeof hash, other, sizeof other, NULL, 0);
     put_record(&running, HM_DNS_SCOPE_KEYS, "secret", (struct hm_bytes){hash, sizeof hash});
     assert_int_equal(decide(&running), HM_CONFLICT);
-    assert_int_equal(running.ctx.asks, 1);
+    assert_int_equal(running.ctx.request_count, 1);
     other[0] ^= 1;
-    tell_secret(&running, other); /* not the committed secret */
+    reply_with_secret(&running, other); /* not the committed secret */
     assert_memory_not_equal(running.ctx.kept.data, other, sizeof other);
     running.ctx.now += 2000; /* the next round */
     hm_module.tick(&running.ctx, running.ctx.now);
-    assert_int_equal(running.ctx.asks, 2);
+    assert_int_equal(running.ctx.request_count, 2);
     other[0] ^= 1;
-    tell_secret(&running, other);
+    reply_with_secret(&running, other);
     assert_memory_equal(running.ctx.kept.data, other, sizeof other);
     commit(&running); /* commits the pending key */
     expect_answer(&running, "status=0");
@@ -140,7 +141,7 @@ TEST(test_two_secrets)
 static bool is_replaced(struct running *running, enum hm_status status)
 {
     for (int i = 0; i < 4 && running->ctx.write.size == 0; i++) {
-        hm_module.role_reply(&running->ctx, running->ctx.asks,
+        hm_module.role_reply(&running->ctx, running->ctx.request_count,
                              &(struct hm_reply){.status = status});
         hm_module.tick(&running->ctx, running->ctx.now);
         running->ctx.now += 2000;
@@ -155,7 +156,7 @@ TEST(test_lost_secret)
 {
     struct running running = {0};
     start_node(&running);
-    ask_key(&running, HM_DNS_KEY_ADD, "ns2");
+    send_key_request(&running, HM_DNS_KEY_ADD, "ns2");
     put_record(&running, HM_DNS_SCOPE_KEYS, "secret", hm_bytes_of_text("of another secret"));
     assert_int_equal(decide(&running), HM_CONFLICT);
     assert_false(is_replaced(&running, HM_TIMEOUT));
@@ -164,7 +165,7 @@ TEST(test_lost_secret)
     stop(&running);
 }
 
-static void ask_secret(struct running *running, uint8_t from, const uint8_t *lock)
+static void request_secret(struct running *running, uint8_t from, const uint8_t *lock)
 {
     struct hm_role_request question = {
         .from = {{from}}, .role = "dns", .number = HM_DNS_REQUEST_SECRET};
@@ -182,17 +183,17 @@ TEST(test_recipients_of_the_secret)
     uint8_t secret[32];
     crypto_box_keypair(lock, key);
     start_node(&running);
-    ask_secret(&running, 3, lock);
+    request_secret(&running, 3, lock);
     assert_int_equal(running.ctx.body.size, 0); /* no secret exists yet */
-    ask_key(&running, HM_DNS_KEY_ADD, "ns2");
+    send_key_request(&running, HM_DNS_KEY_ADD, "ns2");
     commit(&running);
     static const uint8_t others[] = {0, 2, 9}; /* a command, a control node, a non-member */
     for (size_t i = 0; i < sizeof others; i++) {
-        ask_secret(&running, others[i], lock);
+        request_secret(&running, others[i], lock);
         expect_answer(&running, "only nodes with role dns");
         assert_int_equal(running.ctx.body.size, 0);
     }
-    ask_secret(&running, 3, lock);
+    request_secret(&running, 3, lock);
     assert_int_equal(
         crypto_box_seal_open(secret, running.ctx.body.data, running.ctx.body.size, lock, key), 0);
     assert_memory_equal(secret, running.ctx.kept.data, sizeof secret);

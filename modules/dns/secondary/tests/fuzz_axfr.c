@@ -63,7 +63,7 @@ static void take_received(void *context, const struct hm_dns_file_record *record
 }
 
 /* Queries every name of the zone snapshot, and a name below it, for several types. */
-static void ask_image(const struct hm_dns_image *image)
+static void query_image(const struct hm_dns_image *image)
 {
     struct hm_nsec3_hashes hashes = {0};
     static const uint16_t types[] = {HM_DNS_A, HM_DNS_DS, HM_DNS_SOA, HM_DNS_ANY, HM_DNS_CNAME};
@@ -143,10 +143,10 @@ static void take_twice(const uint8_t *data, size_t size)
     }
     struct hm_dns_image *changed =
         take_zone(HM_DNS_AXFR_CHANGES, whole, data + first, size - first);
-    ask_image(whole);
+    query_image(whole);
     write_and_read(whole);
     if (changed) {
-        ask_image(changed);
+        query_image(changed);
     }
     hm_dns_image_release(changed);
     hm_dns_image_release(whole);

@@ -63,7 +63,7 @@ TEST(test_a_reverse_zone_moves)
         "[fd00::2]:53, [fd00::3]:53, [fd00::3]:53, [fd00::2]:53",
         "[fd00::1]:53, [fd00::3]:53, [fd00::1]:53, [fd00::3]:53"};
     struct hm_zone_prefix reverse = {.addr = {4, {10}, 0}, .bits = 8};
-    struct hm_buf ask = {0};
+    struct hm_buf request = {0};
     struct running running = {0};
     set_catalog();
     start(&running, free_port(),
@@ -86,8 +86,8 @@ TEST(test_a_reverse_zone_moves)
         assert_true(may_transfer_reverse(&running, (uint8_t)(1 + owner)));
         assert_false(may_transfer_reverse(&running, (uint8_t)(2 - owner)));
         hm_dns_zone_operation_write(
-            &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text(zones[owner])}, &ask);
-        ask_role(&running, HM_DNS_REQUEST_NOTIFY, &ask);
+            &(struct hm_dns_zone_operation){.zone = hm_bytes_of_text(zones[owner])}, &request);
+        send_role_request(&running, HM_DNS_REQUEST_NOTIFY, &request);
         expect_answer(&running, notified[i]);
     }
     stop(&running);

@@ -73,7 +73,8 @@ static struct hm_dns_transfer *begin(ldns_rr_type type, struct hm_dns_image *con
                                      size_t count, bool whole)
 {
     size_t size;
-    uint8_t *wire = dns_question(&(struct dns_ask){"corp.internal", type, .payload = 1232}, &size);
+    uint8_t *wire =
+        dns_build_query(&(struct dns_query_spec){"corp.internal", type, .payload = 1232}, &size);
     struct hm_dns_query query;
     assert_true(hm_dns_query_read((struct hm_bytes){wire, size}, &query));
     struct hm_dns_transfer *transfer =
@@ -319,7 +320,8 @@ TEST(test_signed)
         snprintf(text, sizeof text, "n%u.corp.internal", i);
         change_name(&image, 7 + i, text, 3, 5);
     }
-    uint8_t *wire = dns_question(&(struct dns_ask){"corp.internal", LDNS_RR_TYPE_AXFR}, &size);
+    uint8_t *wire =
+        dns_build_query(&(struct dns_query_spec){"corp.internal", LDNS_RR_TYPE_AXFR}, &size);
     memcpy(message, wire, size);
     LDNS_FREE(wire);
     hm_dns_tsig_start(&secondary, &key);

@@ -127,7 +127,7 @@ TEST(test_several_updates_of_one_name, set_up, tear_down)
     assert_int_equal(judge(fixture, "all", &first), HM_DNS_UPDATE_LATER);
     write_batch(fixture);
     assert_int_equal(fixture->batch.write.changes_count, 1);
-    ldns_pkt *answer = ask_dns(&fixture->running, "a.corp.internal", LDNS_RR_TYPE_A);
+    ldns_pkt *answer = query_dns(&fixture->running, "a.corp.internal", LDNS_RR_TYPE_A);
     assert_int_equal(ldns_pkt_ancount(answer), 2); /* excludes the refused update's record */
     ldns_pkt_free(answer);
     begin(fixture);
@@ -251,7 +251,7 @@ TEST(test_conflicts, set_up, tear_down)
     assert_int_equal(add(fixture, "all", "b.corp.internal", "\2\2\2\2"), HM_DNS_UPDATE_LATER);
     assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     write_batch(fixture);
-    ldns_pkt *answer = ask_dns(&fixture->running, "a.corp.internal", LDNS_RR_TYPE_A);
+    ldns_pkt *answer = query_dns(&fixture->running, "a.corp.internal", LDNS_RR_TYPE_A);
     assert_int_equal(ldns_pkt_ancount(answer), 2);
     ldns_pkt_free(answer);
 }

@@ -41,7 +41,7 @@ static void pop_acts(struct bench *bench)
     }
 }
 
-static void ask(struct bench *bench, uint64_t number)
+static void send_request(struct bench *bench, uint64_t number)
 {
     char name[32];
     struct hm_buf body = {0};
@@ -67,7 +67,7 @@ static void wait_until_ready(struct bench *bench)
         hm_node_tick(bench->node, bench->now);
         pop_acts(bench);
         if (hm_node_is_ready(bench->node)) {
-            ask(bench, ++number);
+            send_request(bench, ++number);
             pop_acts(bench);
         }
         HM_ASSERT(bench->now < 60000);
@@ -98,7 +98,7 @@ int main(int argc, char **argv)
     bench.answered = 0;
     size_t before = mallinfo2().uordblks;
     for (uint64_t i = 0; i < count; i++) {
-        ask(&bench, 1000 + i);
+        send_request(&bench, 1000 + i);
         if (i % in_flight == in_flight - 1) {
             pop_acts(&bench);
             bench.now++;

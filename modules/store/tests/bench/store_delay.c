@@ -63,7 +63,7 @@ static void commit(struct node *node)
     HM_ASSERT(status == HM_OK);
 }
 
-static void ask(struct node *node, size_t to)
+static void send_pull(struct node *node, size_t to)
 {
     struct hm_buf question = {0};
     hm_store_replica_build_pull(&node->replica, START_MS + now, &question);
@@ -88,27 +88,27 @@ static void take(struct node *node, size_t from, struct hm_buf *body)
     struct hm_arena arena = {0};
     struct hm_store_message message;
     struct hm_buf answer = {0};
-    bool asks = false;
+    bool must_pull = false;
     enum hm_status status = hm_store_decode_next(
         (struct hm_reader[]){hm_reader_of(hm_buf_view(body))}, &arena, &message);
     HM_ASSERT(status == HM_OK);
     if (message.kind == HM_KIND_store_push) {
-        asks = hm_store_replica_apply_push(&node->replica, START_MS + now, &message.store_push) ==
-               HM_CONFLICT;
+        must_pull = hm_store_replica_apply_push(&node->replica, START_MS + now,
+                                                &message.store_push) == HM_CONFLICT;
     } else if (message.kind == HM_KIND_store_pull) {
         status =
             hm_store_replica_answer(&node->replica, START_MS + now, &message.store_pull, &answer);
         HM_ASSERT(status == HM_OK);
     } else {
-        asks = hm_store_replica_apply_pull(&node->replica, node->replica.list, START_MS + now,
-                                           &message.store_pulled);
+        must_pull = hm_store_replica_apply_pull(&node->replica, node->replica.list, START_MS + now,
+                                                &message.store_pulled);
     }
     commit(node);
     if (answer.size) {
         send_to(node, from, &answer);
     }
-    if (asks) {
-        ask(node, from);
+    if (must_pull) {
+        send_pull(node, from);
     }
     count_seen(node);
     hm_buf_fini(body);
@@ -150,7 +150,7 @@ static void turn(struct node *node, size_t number)
     }
     if (now % 1000 == number * 1000 / REPLICAS) {
         hm_store_replica_tick(&node->replica, START_MS + now);
-        ask(node, (number + 1 + now / 1000 % (REPLICAS - 1)) % REPLICAS);
+        send_pull(node, (number + 1 + now / 1000 % (REPLICAS - 1)) % REPLICAS);
     }
 }
 
