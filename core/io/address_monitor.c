@@ -22,8 +22,9 @@
 /* Delay before leaving a lost address, since a renewed lease may remove the address for a
  * moment. */
 #define LOST_MS 1000u
-#define POLL_INTERVAL_MS \
-    1000u /* polling interval without an address; route changes are not reported */
+/* Polling interval without an address; route changes are not reported. */
+#define POLL_INTERVAL_MS 1000u
+
 #define JOINING_MS 2000u
 #define SELDOM_MS  5000u
 #define WHY_BYTES  256

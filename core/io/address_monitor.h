@@ -50,15 +50,15 @@ HM_MUST_USE enum hm_status hm_address_monitor_open(uv_loop_t *loop,
                                                    struct hm_address_monitor **out,
                                                    struct hm_buf *error);
 /* These correspond to the hm_daemon functions with the same names. */
-void hm_address_monitor_stop(struct hm_address_monitor *roaming);
-void hm_address_monitor_reload(struct hm_address_monitor *roaming,
+void hm_address_monitor_stop(struct hm_address_monitor *monitor);
+void hm_address_monitor_reload(struct hm_address_monitor *monitor,
                                const struct hm_conf_node *const *sections,
                                const struct hm_conf_node *root, const char *const *join,
                                size_t join_count);
-void hm_address_monitor_set_log_level(struct hm_address_monitor *roaming, enum hm_log_level level);
+void hm_address_monitor_set_log_level(struct hm_address_monitor *monitor, enum hm_log_level level);
 /* Returns the node, or NULL while it has no address or is moving to another address. */
-struct hm_node *hm_address_monitor_node(const struct hm_address_monitor *roaming);
+struct hm_node *hm_address_monitor_node(const struct hm_address_monitor *monitor);
 /* Returns the reason why the node is waiting, or an empty string if it has an address. */
-const char *hm_address_monitor_waits_for(const struct hm_address_monitor *roaming);
+const char *hm_address_monitor_waits_for(const struct hm_address_monitor *monitor);
 /* Frees the node without notifying other members. The loop must run once more. Accepts NULL. */
-void hm_address_monitor_close(struct hm_address_monitor *roaming);
+void hm_address_monitor_close(struct hm_address_monitor *monitor);

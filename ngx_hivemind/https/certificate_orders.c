@@ -30,9 +30,9 @@
 /* Once this much of ORDER_MS is left, a lagging DNS server fails the order. */
 #define LATE_MS        240000u
 #define PROPAGATION_MS 2000u /* time for a challenge to propagate to all nginx nodes */
-#define FEDERATED_PROPAGATION_MS                                     \
-    5000u /* time for a challenge to propagate to other data centers \
-           */
+/* Time for a challenge to propagate to other data centers. */
+#define FEDERATED_PROPAGATION_MS 5000u
+
 #define DAY_MS       86400000u
 #define ADDED_MS     3600000u /* replace an imported certificate this close to expiry */
 #define GONE_DAYS    30u      /* days that a certificate may outlast its renewal time */
