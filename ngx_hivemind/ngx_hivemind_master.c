@@ -50,19 +50,19 @@ static bool is_for_node(void)
 void ngx_hivemind_keep_sockets(struct ngx_hivemind_conf *conf, bool of_node)
 {
     ngx_listening_t *ls = conf->cycle->listening.elts;
-    ngx_uint_t kept = 0;
+    ngx_uint_t retained_count = 0;
     for (ngx_uint_t i = 0; i < conf->cycle->listening.nelts; i++) {
         if ((ls[i].handler == ngx_hivemind_refuse) != of_node) {
             close(ls[i].fd);
             continue;
         }
-        if (kept < i) {
-            ls[kept] = ls[i];
-            ls[kept].log.data = &ls[kept].addr_text;
+        if (retained_count < i) {
+            ls[retained_count] = ls[i];
+            ls[retained_count].log.data = &ls[retained_count].addr_text;
         }
-        kept++;
+        retained_count++;
     }
-    conf->cycle->listening.nelts = kept;
+    conf->cycle->listening.nelts = retained_count;
 }
 
 /* Installs a seccomp filter that ignores prctl(PR_SET_DUMPABLE, 1). nginx makes that call in

@@ -175,7 +175,7 @@ static void on_write(uv_work_t *)
 {
     node.failed_file = &node.file;
     node.file_status = hm_table_file_write(&node.file);
-    if (node.file_status == HM_OK && node.certificates_file.whole.size) {
+    if (node.file_status == HM_OK && node.certificates_file.replacement.size) {
         node.failed_file = &node.certificates_file;
         node.file_status = hm_table_file_write(&node.certificates_file);
     }

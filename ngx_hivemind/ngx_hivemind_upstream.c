@@ -22,8 +22,8 @@
 #define ADDRESS_CACHE_SIZE 1024u /* size of the worker's cache of formatted addresses */
 
 static struct sockaddr_in nowhere = {.sin_family = AF_INET};
-ngx_addr_t ngx_hivemind_nobody = {(struct sockaddr *)&nowhere, sizeof nowhere,
-                                  ngx_string("hivemind")};
+ngx_addr_t ngx_hivemind_placeholder_addr = {(struct sockaddr *)&nowhere, sizeof nowhere,
+                                            ngx_string("hivemind")};
 
 struct hm_balance ngx_hivemind_balance;
 static ngx_queue_t under_way; /* this worker's in-flight requests, by start time */
@@ -273,7 +273,7 @@ static struct hm_balance_target current_target(const struct ngx_hivemind_peer *p
 static bool is_out_of_rotation(const struct ngx_hivemind_peer *peer)
 {
     return peer->standing == HM_BALANCE_GONE ||
-           (peer->standing != HM_BALANCE_GOOD &&
+           (peer->standing != HM_BALANCE_USABLE &&
             hm_balance_has_passing(&ngx_hivemind_balance, &ngx_hivemind_table, current_target(peer),
                                    ngx_current_msec));
 }
@@ -331,10 +331,10 @@ ngx_int_t ngx_hivemind_init_worker(ngx_cycle_t *cycle)
 {
     static struct hm_balance_known own; /* fallback without shared memory */
     /* nginx expects a connection for every event. */
-    static ngx_connection_t nobody = {.fd = (ngx_socket_t)-1};
+    static ngx_connection_t dummy_connection = {.fd = (ngx_socket_t)-1};
     hm_balance_init(&ngx_hivemind_balance, ngx_hivemind_counts ? &ngx_hivemind_counts->known : &own,
                     (uint64_t)ngx_random() << 32 ^ (uint64_t)ngx_pid);
     ngx_queue_init(&under_way);
-    watch = (ngx_event_t){.handler = watch_requests, .data = &nobody, .log = cycle->log};
+    watch = (ngx_event_t){.handler = watch_requests, .data = &dummy_connection, .log = cycle->log};
     return NGX_OK;
 }

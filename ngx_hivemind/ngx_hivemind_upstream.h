@@ -36,7 +36,7 @@ struct ngx_hivemind_upstream {
 
 /* The address of a placeholder server that is marked down, because nginx rejects empty
  * upstreams. */
-extern ngx_addr_t ngx_hivemind_nobody;
+extern ngx_addr_t ngx_hivemind_placeholder_addr;
 
 /* Parses the directive's first argument. `has_method` is true if another balancing method
  * precedes the directive. Returns NGX_CONF_OK or an error, like a directive handler. */

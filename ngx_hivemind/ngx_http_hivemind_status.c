@@ -35,7 +35,7 @@ ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
     }
     /* An external load balancer can use the status as a health check: 200 once the table is
      * complete. */
-    r->headers_out.status = metrics || hm_table_details(&ngx_hivemind_table).whole
+    r->headers_out.status = metrics || hm_table_details(&ngx_hivemind_table).is_complete
                                 ? NGX_HTTP_OK
                                 : NGX_HTTP_SERVICE_UNAVAILABLE;
     r->headers_out.content_length_n = b->last - b->pos;

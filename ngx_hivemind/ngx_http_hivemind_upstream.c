@@ -111,7 +111,7 @@ static ngx_log_t silent; /* discards uninteresting messages */
 static bool begin_wait(ngx_peer_connection_t *pc, struct request *request)
 {
     struct ngx_hivemind_peer *peer = &request->peer;
-    static struct sockaddr nobody;
+    static struct sockaddr placeholder_addr;
     if (!may_wait(peer) || !(request->upstream->conf->next_upstream & NGX_HTTP_UPSTREAM_FT_ERROR) ||
         ngx_cycle->free_connection_n < ngx_cycle->connection_n / 4 ||
         (pc->connection = ngx_get_connection(NO_SOCKET, pc->log)) == NULL) {
@@ -123,7 +123,7 @@ static bool begin_wait(ngx_peer_connection_t *pc, struct request *request)
     pc->connection->shared = 1;        /* there is nothing to close */
     pc->connection->read->channel = 1; /* exempt from `worker_shutdown_timeout` */
     pc->cached = 0;
-    pc->sockaddr = &nobody;
+    pc->sockaddr = &placeholder_addr;
     request->tries_left = pc->tries;
     peer->waits = true;
     ngx_hivemind_begin_try(peer);
@@ -302,7 +302,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
 }
 
 /* Replaces get_peer for a looping request, to make it fail. */
-static ngx_int_t get_nobody(ngx_peer_connection_t *pc, void *data)
+static ngx_int_t get_no_peer(ngx_peer_connection_t *pc, void *data)
 {
     const struct request *request = data;
     pc->name = request->peer.group;
@@ -514,7 +514,7 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
 #ifdef angie_version
     r->upstream->peer.ctx = r; /* Angie's `keepalive` needs the request here */
 #endif
-    r->upstream->peer.get = loop == NGX_DECLINED ? get_nobody : get_peer;
+    r->upstream->peer.get = loop == NGX_DECLINED ? get_no_peer : get_peer;
     r->upstream->peer.free = free_peer;
     r->upstream->peer.tries = HM_BALANCE_TRIES; /* get_peer and free_peer lower it */
 #if (NGX_HTTP_SSL || NGX_COMPAT)
@@ -687,8 +687,8 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
     if (ngx_http_compile_complex_value(&compile) != NGX_OK || server == NULL) {
         return NGX_CONF_ERROR;
     }
-    *server = (ngx_http_upstream_server_t){.name = ngx_hivemind_nobody.name,
-                                           .addrs = &ngx_hivemind_nobody,
+    *server = (ngx_http_upstream_server_t){.name = ngx_hivemind_placeholder_addr.name,
+                                           .addrs = &ngx_hivemind_placeholder_addr,
                                            .naddrs = 1,
                                            .weight = 1,
                                            .down = 1};

@@ -144,8 +144,8 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
     if (ngx_stream_compile_complex_value(&compile) != NGX_OK || server == NULL) {
         return NGX_CONF_ERROR;
     }
-    *server = (ngx_stream_upstream_server_t){.name = ngx_hivemind_nobody.name,
-                                             .addrs = &ngx_hivemind_nobody,
+    *server = (ngx_stream_upstream_server_t){.name = ngx_hivemind_placeholder_addr.name,
+                                             .addrs = &ngx_hivemind_placeholder_addr,
                                              .naddrs = 1,
                                              .weight = 1,
                                              .down = 1};

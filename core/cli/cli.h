@@ -187,15 +187,15 @@ bool hm_prompt_confirm(const struct hm_given *given);
  * and returns false if there is none. The caller wipes `out`. */
 bool hm_prompt_read_secret(const char *what, char *out, size_t size);
 
-/* hm_given_data returns a command's data: `text` itself or, if `text` is "-", up to `most` bytes
- * of standard input, stored in `input`. The option HM_OPTION_TRIM removes a trailing newline.
+/* hm_given_data returns a command's data: `text` itself or, if `text` is "-", up to `max_count`
+ * bytes of standard input, stored in `input`. The option HM_OPTION_TRIM removes a trailing newline.
  * Returns EXIT_OK, or the exit code after printing the reason. */
 #define HM_OPTION_TRIM                                                                  \
     {                                                                                   \
         "trim-newline", 'n', NULL, 0, "Remove the trailing newline from standard input" \
     }
-int hm_given_data(const struct hm_given *given, const char *text, size_t most, struct hm_buf *input,
-                  struct hm_bytes *out);
+int hm_given_data(const struct hm_given *given, const char *text, size_t max_bytes,
+                  struct hm_buf *input, struct hm_bytes *out);
 /* For a `check` callback: rejects -n unless the data comes from standard input. */
 void hm_check_trim(const struct hm_given *given, struct argp_state *state, const char *text);
 

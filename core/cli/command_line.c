@@ -280,12 +280,12 @@ void hm_given_again(const struct hm_given *given, const char *secret, struct hm_
     }
 }
 
-int hm_given_data(const struct hm_given *given, const char *text, size_t most, struct hm_buf *input,
-                  struct hm_bytes *out)
+int hm_given_data(const struct hm_given *given, const char *text, size_t max_bytes,
+                  struct hm_buf *input, struct hm_bytes *out)
 {
     bool reads = strcmp(text, "-") == 0;
     size_t got = reads;
-    while (got > 0 && input->size <= most + 1) {
+    while (got > 0 && input->size <= max_bytes + 1) {
         uint8_t *into = hm_buf_extend(input, 65536);
         got = fread(into, 1, 65536, stdin);
         input->size -= 65536 - got;
@@ -296,10 +296,10 @@ int hm_given_data(const struct hm_given *given, const char *text, size_t most, s
     }
     *out = reads ? hm_buf_view(input) : hm_bytes_of_text(text);
     out->size -= hm_given_option(given, 'n') && out->size && out->data[out->size - 1] == '\n';
-    if (out->size > most) {
+    if (out->size > max_bytes) {
         hm_complain("cannot send the data: it exceeds the limit of %zu bytes. Store large data "
                     "elsewhere and send a reference to it",
-                    most);
+                    max_bytes);
         return EXIT_USAGE;
     }
     return EXIT_OK;

@@ -431,7 +431,7 @@ static int print_pages(struct hm_given *given)
         uint32_t wait_ms = own->watches_services ? WATCH_MS : follow ? FOLLOW_MS : 0;
         struct hm_message reply;
         struct hm_message query =
-            HM_MSG(events_query, .from = from, .most = PAGE_EVENTS, .wait_ms = wait_ms);
+            HM_MSG(events_query, .from = from, .max_count = PAGE_EVENTS, .wait_ms = wait_ms);
         int code = query_node(given, &query, wait_ms, HM_MSG_events_reply, &reply);
         if (code != EXIT_OK) {
             return code;

@@ -227,7 +227,7 @@ static int read_events(struct hm_given *given, const char *name, struct hm_buf *
 {
     struct hm_token_wish *wish = given->own;
     struct hm_message reply;
-    struct hm_message query = HM_MSG(events_query, .most = PAGE_EVENTS);
+    struct hm_message query = HM_MSG(events_query, .max_count = PAGE_EVENTS);
     int code;
     while ((code = hm_client_request(&given->client, &query, 0, HM_MSG_events_reply, &reply)) ==
                EXIT_OK &&

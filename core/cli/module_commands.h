@@ -15,7 +15,7 @@ struct hm_cli {
     struct hm_text_table table;
     json_t *json[HM_CLI_DEPTH_MAX]; /* open objects and arrays, from the outermost on */
     size_t depth;
-    json_t *whole; /* the outermost JSON value; NULL: none yet */
+    json_t *json_root; /* the outermost JSON value; NULL: none yet */
 };
 
 /* Prints the JSON value or the table that the command has built. */

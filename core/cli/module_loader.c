@@ -55,7 +55,7 @@ void hm_loader_add_path(struct hm_loader *loader, const char *path)
 
 /* Adds the module directories relative to the program: of an installation below any prefix, and of
  * a build directory, where the program is core/cli/hivemind. */
-static void add_beside_program(struct hm_loader *loader)
+static void add_program_directory(struct hm_loader *loader)
 {
     static const char *const places[] = {"../lib/hivemind/modules", "../../modules"};
     char program[PATH_MAX];
@@ -77,7 +77,7 @@ void hm_loader_add_defaults(struct hm_loader *loader)
         }
     }
     hm_free(paths);
-    add_beside_program(loader);
+    add_program_directory(loader);
 }
 
 /* Returns true if the search path entry is a module file rather than a directory. */

@@ -48,8 +48,8 @@ static void put_json(struct hm_cli *cli, const char *key, json_t *value)
 {
     json_t *parent = cli->depth ? cli->json[cli->depth - 1] : NULL;
     if (!parent) {
-        HM_ASSERT(!cli->whole); /* there can only be one outermost value */
-        cli->whole = value;
+        HM_ASSERT(!cli->json_root); /* there can only be one outermost value */
+        cli->json_root = value;
     } else if (json_is_array(parent)) {
         json_array_append_new(parent, value);
     } else {
@@ -112,9 +112,9 @@ bool hm_cli_json_value(struct hm_cli *cli, const char *key, const void *json, si
 
 void hm_cli_flush_output(struct hm_cli *cli)
 {
-    if (cli->given->options.json && cli->whole) {
-        hm_json_print(cli->whole);
-        cli->whole = NULL;
+    if (cli->given->options.json && cli->json_root) {
+        hm_json_print(cli->json_root);
+        cli->json_root = NULL;
     } else if (!cli->given->options.json && cli->table.columns) {
         hm_text_table_print(&cli->table);
     }
@@ -123,6 +123,6 @@ void hm_cli_flush_output(struct hm_cli *cli)
 void hm_cli_free_output(struct hm_cli *cli)
 {
     hm_text_table_fini(&cli->table);
-    json_decref(cli->whole);
+    json_decref(cli->json_root);
     hm_buf_fini(&cli->reason);
 }

@@ -42,7 +42,7 @@ enum { SIGNAL_COUNT = 3 };
 
 struct run {
     const struct hm_run_options *options;
-    struct hm_socket_handover *kept;
+    struct hm_socket_handover *handover;
     uv_loop_t *loop;
     uv_signal_t signals[SIGNAL_COUNT];
     uv_timer_t start;
@@ -440,7 +440,7 @@ static enum hm_status open_node(struct run *run)
         .port = HM_DAEMON_PORT,
         .join = (const char *const *)run->settings.join,
         .join_count = run->settings.join_count,
-        .kept = run->kept,
+        .handover = run->handover,
         .events = {.context = run,
                    .log = on_log,
                    .starts = on_starts,
@@ -548,10 +548,10 @@ static int quarantine_data(struct run *run)
     return EXIT_OK;
 }
 
-static int run_once(const struct hm_run_options *options, struct hm_socket_handover *kept,
+static int run_once(const struct hm_run_options *options, struct hm_socket_handover *handover,
                     bool *again)
 {
-    struct run run = {.options = options, .kept = kept, .read_ms = hm_wall_ms()};
+    struct run run = {.options = options, .handover = handover, .read_ms = hm_wall_ms()};
     HM_LOCAL(hm_buf, error);
     int code;
     run.loader.starts = true;
@@ -591,16 +591,16 @@ int hm_run(const struct hm_run_options *options)
     int code;
     hm_process_leave_first();
     (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES);
-    struct hm_socket_handover *kept = hm_socket_handover_open();
+    struct hm_socket_handover *handover = hm_socket_handover_open();
     do {
         again = false;
-        code = run_once(options, kept, &again);
+        code = run_once(options, handover, &again);
     } while (again);
     if (code != EXIT_OK) { /* close the stored sockets, so that clients fail over immediately */
-        hm_socket_handover_begin(kept);
-        hm_socket_handover_end(kept);
+        hm_socket_handover_begin(handover);
+        hm_socket_handover_end(handover);
     }
-    hm_socket_handover_free(kept);
+    hm_socket_handover_free(handover);
     return code;
 }
 

@@ -63,18 +63,18 @@ static enum hm_status read_sources(struct sources *sources, const char *file, st
 {
     char directory[PATH_MAX];
     HM_LOCAL(hm_buf, pattern);
-    glob_t beside = {0};
+    glob_t drop_ins = {0};
     enum hm_status status = read_source(sources, file, error);
     hm_settings_directory(file, directory);
     if (access(directory, R_OK | X_OK) != 0 && errno != ENOENT && status == HM_OK) {
         return cannot_read(directory, errno, error); /* glob() would treat it as empty */
     }
-    hm_buf_printf(&pattern, "%s/" HM_SETTINGS_BESIDE, directory);
-    glob(hm_buf_text(&pattern), 0, NULL, &beside); /* glob() returns the paths sorted */
-    for (size_t i = 0; i < beside.gl_pathc && status == HM_OK; i++) {
-        status = read_source(sources, beside.gl_pathv[i], error);
+    hm_buf_printf(&pattern, "%s/" HM_SETTINGS_DROP_IN_PATTERN, directory);
+    glob(hm_buf_text(&pattern), 0, NULL, &drop_ins); /* glob() returns the paths sorted */
+    for (size_t i = 0; i < drop_ins.gl_pathc && status == HM_OK; i++) {
+        status = read_source(sources, drop_ins.gl_pathv[i], error);
     }
-    globfree(&beside);
+    globfree(&drop_ins);
     return status;
 }
 
@@ -284,7 +284,7 @@ static void explain_error(struct hm_settings *settings, struct hm_loader *loader
 {
     load_all(loader);
     hm_conf_free(parse_sources(sources, build_schema(&settings->arena, loader, settings),
-                               HM_CONF_WHOLE, errors));
+                               HM_CONF_STRICT, errors));
 }
 
 static void adopt_tree(struct hm_settings *settings, struct hm_conf *conf)
@@ -352,12 +352,12 @@ static void check_socket(const struct hm_conf_node *root, struct hm_conf_errors 
 {
     const struct hm_conf_node *node = hm_conf_get(root, "socket");
     size_t size = node ? strlen(node->text) : 0;
-    size_t most = sizeof((struct sockaddr_un *)0)->sun_path - 1;
-    if (size > most) {
+    size_t max_length = sizeof((struct sockaddr_un *)0)->sun_path - 1;
+    if (size > max_length) {
         hm_conf_error(errors, &node->origin,
                       "socket: the path is %zu bytes long, but the limit for a socket is %zu: use "
                       "a shorter path",
-                      size, most);
+                      size, max_length);
     }
 }
 
@@ -393,7 +393,7 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
         load_modules(&settings, loader, hm_conf_root(peeked), &errors);
         hm_conf_free(peeked);
         size_t module_errors = errors.count;
-        enum hm_conf_mode mode = settings.unloaded.size ? HM_CONF_PARTIAL : HM_CONF_WHOLE;
+        enum hm_conf_mode mode = settings.unloaded.size ? HM_CONF_PARTIAL : HM_CONF_STRICT;
         struct hm_conf *conf = parse_sources(
             &sources, build_schema(&settings.arena, loader, &settings), mode, &errors);
         bool reads = errors.count == 0;
@@ -414,7 +414,7 @@ enum hm_status hm_settings_read(const char *file, struct hm_loader *loader, stru
             *out = settings;
         } else {
             status = HM_BAD_CONFIG;
-            if (!reads && mode == HM_CONF_WHOLE && errors.count > module_errors) {
+            if (!reads && mode == HM_CONF_STRICT && errors.count > module_errors) {
                 explain_error(&settings, loader, &sources, &reported);
                 errors.count = module_errors;
             }

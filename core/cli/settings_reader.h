@@ -12,7 +12,7 @@
 #include <limits.h>
 
 /* The pattern of the files in a configuration's drop-in directory: *.yaml and *.yml. */
-#define HM_SETTINGS_BESIDE "*.y*ml"
+#define HM_SETTINGS_DROP_IN_PATTERN "*.y*ml"
 /* Writes the path of the drop-in directory: NAME.d next to NAME.yaml if it exists, and otherwise
  * the shared conf.d. */
 void hm_settings_directory(const char *file, char out[PATH_MAX]);

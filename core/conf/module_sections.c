@@ -34,7 +34,7 @@ const struct hm_conf_schema *hm_conf_compose(struct hm_arena *arena,
     for (size_t i = 0; i < count; i++) {
         used = add_extension(keys, used, &parts[i]);
     }
-    struct hm_conf_schema *whole = hm_arena_alloc(arena, 1, sizeof *whole);
-    *whole = (struct hm_conf_schema){.keys = keys, .count = used, .help = root->help};
-    return whole;
+    struct hm_conf_schema *composed = hm_arena_alloc(arena, 1, sizeof *composed);
+    *composed = (struct hm_conf_schema){.keys = keys, .count = used, .help = root->help};
+    return composed;
 }

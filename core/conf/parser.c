@@ -185,12 +185,12 @@ static const struct hm_conf_key *find_row(struct reader *reader, const struct hm
 {
     const struct hm_conf_key *key = hm_conf_row(map->schema, name);
     if (key) {
-        if (key->needs && reader->conf->mode == HM_CONF_WHOLE) {
+        if (key->needs && reader->conf->mode == HM_CONF_STRICT) {
             report_unavailable(reader, map, key);
         }
         return key->needs ? NULL : key;
     }
-    if (map->key || reader->conf->mode == HM_CONF_WHOLE) {
+    if (map->key || reader->conf->mode == HM_CONF_STRICT) {
         report_unknown(reader, map, name);
     }
     return NULL;

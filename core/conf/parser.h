@@ -26,7 +26,7 @@ const struct hm_conf_schema *hm_conf_compose(struct hm_arena *arena,
 struct hm_conf;
 
 enum hm_conf_mode {
-    HM_CONF_WHOLE,
+    HM_CONF_STRICT,
     /* For the first pass, which finds out which modules to load: unknown keys of the root are
      * skipped, and nothing is required. */
     HM_CONF_PEEK,

@@ -43,7 +43,7 @@ static int open_plain(const char *path, struct stat *about)
     return fd;
 }
 
-const char *hm_plain_file_read(const char *path, size_t most, struct hm_buf *out,
+const char *hm_plain_file_read(const char *path, size_t max_bytes, struct hm_buf *out,
                                struct stat *about)
 {
     size_t before = out->size;
@@ -55,8 +55,8 @@ const char *hm_plain_file_read(const char *path, size_t most, struct hm_buf *out
                                   "change the link's owner to the file's owner or to root"
                                 : strerror(errno);
     }
-    while (got > 0 && out->size - before <= most) {
-        size_t room = hm_min(most + 1 - (out->size - before), PART_BYTES);
+    while (got > 0 && out->size - before <= max_bytes) {
+        size_t room = hm_min(max_bytes + 1 - (out->size - before), PART_BYTES);
         got = read(fd, hm_buf_extend(out, room), room);
         out->size -= room - (got > 0 ? (size_t)got : 0);
     }

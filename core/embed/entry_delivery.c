@@ -46,7 +46,7 @@ static enum hm_status check_from(const struct hivemind_participant *participant,
 }
 
 enum hm_status hivemind_read(const struct hivemind_participant *participant, uint64_t from,
-                             struct hivemind_entry *out, size_t most, size_t *count)
+                             struct hivemind_entry *out, size_t capacity, size_t *count)
 {
     enum hm_status status = check_from(participant, from);
     if (status != HM_OK) {
@@ -54,7 +54,8 @@ enum hm_status hivemind_read(const struct hivemind_participant *participant, uin
     }
     size_t found = 0;
     struct hm_log_item item;
-    while (found < most && hm_retained_find(&replica_of(participant)->kept, from + found, &item)) {
+    while (found < capacity &&
+           hm_retained_find(&replica_of(participant)->retained, from + found, &item)) {
         fill_entry(&item, &out[found++]);
     }
     *count = found;
@@ -90,7 +91,7 @@ static bool push_one(struct hivemind_participant *participant, struct embed_watc
     struct hivemind_entry entry = {0};
     if (watch->next >= oldest) {
         struct hm_log_item item;
-        if (!hm_retained_find(&replica_of(participant)->kept, watch->next, &item)) {
+        if (!hm_retained_find(&replica_of(participant)->retained, watch->next, &item)) {
             return false;
         }
         fill_entry(&item, &entry);

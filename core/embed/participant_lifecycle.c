@@ -164,14 +164,14 @@ enum hm_status hivemind_state(const struct hivemind_participant *participant,
 }
 
 enum hm_status hivemind_members(const struct hivemind_participant *participant,
-                                struct hivemind_member *out, size_t most, size_t *count)
+                                struct hivemind_member *out, size_t capacity, size_t *count)
 {
     enum hm_status status = embed_check_started(participant);
     if (status != HM_OK) {
         return status;
     }
     const struct hm_voter *voters = hm_raft_voters(participant->raft, count);
-    for (size_t i = 0; i < *count && i < most; i++) {
+    for (size_t i = 0; i < *count && i < capacity; i++) {
         memcpy(&out[i].id, &voters[i].id, sizeof out[i].id);
         hm_addr_format(&voters[i].addr, out[i].address);
         out[i].votes = voters[i].voting;
@@ -317,13 +317,13 @@ static enum hm_status check_config(struct hivemind_server *server,
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    bool good =
+    bool is_valid =
         !config->snapshot ||
         (config->joins && read_snapshot((struct hm_bytes){config->snapshot, config->snapshot_size},
                                         log, &arena, &message));
-    return good ? HM_OK
-                : embed_fail(server, config->joins ? HM_BAD_BYTES : HM_BAD_ARGUMENT,
-                             "the snapshot is not valid for joining log %s", config->name);
+    return is_valid ? HM_OK
+                    : embed_fail(server, config->joins ? HM_BAD_BYTES : HM_BAD_ARGUMENT,
+                                 "the snapshot is not valid for joining log %s", config->name);
 }
 
 enum hm_status hivemind_open(struct hivemind_server *server,
@@ -423,8 +423,8 @@ static enum hm_status start_new_log(struct hivemind_participant *participant)
     } else if (participant->snapshot.size) {
         HM_LOCAL(hm_arena, arena);
         struct hm_message message;
-        bool good = read_snapshot(participant->snapshot, participant->log, &arena, &message);
-        HM_ASSERT(good);
+        bool ok = read_snapshot(participant->snapshot, participant->log, &arena, &message);
+        HM_ASSERT(ok);
         status = hm_logs_begin(server->logs, now, participant->log, &message);
     }
     return status == HM_OK ? status

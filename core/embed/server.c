@@ -124,9 +124,9 @@ static bool parse_local_addr(const char *text, struct hm_addr *out)
         memcpy(free_port, text, size - 1);
         free_port[size - 1] = '1';
         free_port[size] = 0;
-        bool good = hm_addr_parse(free_port, 0, out);
-        out->port = good ? 0 : out->port;
-        return good;
+        bool is_valid = hm_addr_parse(free_port, 0, out);
+        out->port = is_valid ? 0 : out->port;
+        return is_valid;
     }
     return text && hm_addr_parse(text, 0, out) && out->port != 0;
 }

@@ -96,14 +96,14 @@ bool hm_outbox_pop(struct hm_outbox *outbox, struct hm_effect *out)
 
 void hm_outbox_drop(struct hm_outbox *outbox, enum hm_effect_kind kind)
 {
-    size_t kept = outbox->first;
+    size_t write_index = outbox->first;
     for (size_t i = outbox->first; i < outbox->count; i++) {
         if (outbox->effects[i].kind != kind) {
-            outbox->effects[kept] = outbox->effects[i];
-            outbox->offsets[kept++] = outbox->offsets[i];
+            outbox->effects[write_index] = outbox->effects[i];
+            outbox->offsets[write_index++] = outbox->offsets[i];
         }
     }
-    outbox->count = kept;
+    outbox->count = write_index;
 }
 
 bool hm_outbox_is_empty(const struct hm_outbox *outbox)

@@ -670,7 +670,7 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
                                 struct hm_node_ref *out)
 {
     size_t count = 0;
-    size_t most = decision->config.gone_max;
+    size_t max_count = decision->config.gone_max;
     if (now < removal_due(decision)) {
         return 0;
     }
@@ -685,7 +685,7 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
         if (decision->config.grace_ms && inquiry->grace == HM_FAILURE_GRACE_UNUSED) {
             start_grace(decision, now, inquiry);
         }
-        if (now >= inquiry->reported_until && count < most) {
+        if (now >= inquiry->reported_until && count < max_count) {
             inquiry->reported_until = now + REPORT_AGAIN_MS;
             out[count++].id = inquiry->target.id;
         }
@@ -697,7 +697,7 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
         *since = hm_min(again, *since);
     }
     /* The batch after a full batch is not delayed. */
-    decision->reported_at = count && count < most ? now : decision->reported_at;
+    decision->reported_at = count && count < max_count ? now : decision->reported_at;
     check_inquiries(decision, now);
     return count;
 }

@@ -566,12 +566,12 @@ static void deliver_buffered(struct hm_feed *feed, hm_ms now)
         feed->early[early.position % EARLY_MAX] = (struct hm_feed_held){0};
         feed->early_count--;
         const struct hm_event *event = decode_event(feed, early.bytes, &message);
-        bool good = continues_history(feed, event);
-        if (good) {
+        bool is_continuous = continues_history(feed, event);
+        if (is_continuous) {
             deliver_next(feed, now, event, NULL, true);
         }
         hm_bytes_free(early.bytes);
-        if (!good) {
+        if (!is_continuous) {
             return;
         }
     }

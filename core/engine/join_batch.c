@@ -2,10 +2,10 @@
 
 #include "core/base/assert.h"
 
-#define HALF_MS      4000u /* half-life of the count of recent joins */
-#define EACH_MS      2u    /* delay added per recent join */
-#define WAIT_MOST_MS 400u
-#define COUNT_MOST   10000u
+#define HALF_MS         4000u /* half-life of the count of recent joins */
+#define EACH_MS         2u    /* delay added per recent join */
+#define WAIT_MAX_MS     400u
+#define BATCH_JOINS_MAX 10000u
 
 /* Halves the count for each HALF_MS that has passed, and returns it. */
 static uint32_t count_recent(struct hm_join_batch *batch, hm_ms now)
@@ -20,12 +20,12 @@ static uint32_t count_recent(struct hm_join_batch *batch, hm_ms now)
 void hm_join_batch_add(struct hm_join_batch *batch, hm_ms now, uint32_t count)
 {
     uint32_t before = count_recent(batch, now);
-    HM_ASSERT(before <= COUNT_MOST);
-    batch->count = count < COUNT_MOST - before ? before + count : COUNT_MOST;
+    HM_ASSERT(before <= BATCH_JOINS_MAX);
+    batch->count = count < BATCH_JOINS_MAX - before ? before + count : BATCH_JOINS_MAX;
 }
 
 hm_ms hm_join_batch_wait(struct hm_join_batch *batch, hm_ms now)
 {
     hm_ms wait = (hm_ms)count_recent(batch, now) * EACH_MS;
-    return hm_min(wait, WAIT_MOST_MS);
+    return hm_min(wait, WAIT_MAX_MS);
 }

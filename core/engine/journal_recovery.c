@@ -227,13 +227,13 @@ enum hm_status hm_journal_read_snapshot(const struct hm_disk_source *source, uin
     uint8_t header[JOURNAL_HEADER_BYTES];
     HM_LOCAL(hm_buf, error);
     journal_snapshot_name(name, log);
-    bool good = source->read(source->context, name, header, sizeof header, &error) == HM_OK;
+    bool ok = source->read(source->context, name, header, sizeof header, &error) == HM_OK;
     struct hm_reader in = hm_reader_of((struct hm_bytes){header, sizeof header});
     uint32_t crc = hm_get_u32(&in);
     hm_get_bytes(&in, JOURNAL_LENGTH_AT - 4);
     uint64_t length = hm_get_u64(&in);
-    if (!good || length > HM_WIRE_STORED_BYTES_MAX) {
-        return good ? HM_DAMAGED : HM_IO;
+    if (!ok || length > HM_WIRE_STORED_BYTES_MAX) {
+        return ok ? HM_DAMAGED : HM_IO;
     }
     size_t size = JOURNAL_HEADER_BYTES + (size_t)length;
     uint8_t *file = hm_resize(NULL, size, 1);
@@ -269,11 +269,11 @@ static enum hm_status find_first(struct recovery *recovery)
         if (status != HM_OK) {
             return status;
         }
-        bool good = get_header(content, &header) && header.format == JOURNAL_FORMAT &&
-                    header.number == segment->number && header.counting &&
-                    hm_id_equal(&header.owner, &recovery->journal->config.owner);
+        bool is_valid = get_header(content, &header) && header.format == JOURNAL_FORMAT &&
+                        header.number == segment->number && header.counting &&
+                        hm_id_equal(&header.owner, &recovery->journal->config.owner);
         free_content(segment->file, content);
-        if (good) {
+        if (is_valid) {
             while (header.number - recovery->segments[recovery->first].number > header.counting) {
                 recovery->first++;
             }
@@ -374,12 +374,12 @@ static bool has_later_record(const struct found *segment, uint64_t offset, uint6
 {
     struct record record;
     struct hm_bytes all = segment->content;
-    uint64_t most = all.size / JOURNAL_RECORD_BYTES; /* records that fit in the segment */
+    uint64_t max_records = all.size / JOURNAL_RECORD_BYTES; /* records that fit in the segment */
     uint64_t budget = SEARCH_TIMES * all.size;
     for (uint64_t at = offset; at + JOURNAL_RECORD_BYTES < all.size; at += 8) {
         uint64_t length = number_at(all.data + at) >> 32;
         uint64_t found = number_at(all.data + at + 8);
-        if (found <= sequence || found - sequence > most || length > all.size - at) {
+        if (found <= sequence || found - sequence > max_records || length > all.size - at) {
             continue;
         }
         if (length > budget) {

@@ -50,10 +50,10 @@ bool journal_can_reuse(const struct hm_journal *journal)
 
 size_t journal_count_surplus(const struct hm_journal *journal)
 {
-    size_t most = journal->no_reserve ? 0 : journal->reserve;
+    size_t max_count = journal->no_reserve ? 0 : journal->reserve;
     size_t count = 0;
-    while (count < journal->covered &&
-           (journal->covered - count > most || !is_suitable(journal, &journal->segments[count]))) {
+    while (count < journal->covered && (journal->covered - count > max_count ||
+                                        !is_suitable(journal, &journal->segments[count]))) {
         count++;
     }
     return count;

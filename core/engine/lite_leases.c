@@ -206,7 +206,7 @@ void hm_lite_leases_set_doubts(struct hm_lite_leases *leases, const struct hm_id
 
 /* ---- replies to lite clients ---- */
 
-struct reported {
+struct keepalive_outcome {
     uint64_t call;
     enum hm_status status;
     struct hm_bytes reason;
@@ -215,7 +215,7 @@ struct reported {
 };
 
 static void notify_client(struct hm_lite_leases *leases, const struct hm_id *id,
-                          const struct hm_addr *addr, const struct reported *reported)
+                          const struct hm_addr *addr, const struct keepalive_outcome *reported)
 {
     struct hm_peer best[HOLDERS_PER_REPLY];
     struct hm_address lease_holders[HOLDERS_PER_REPLY];
@@ -249,13 +249,13 @@ static void notify_lease(struct hm_lite_leases *leases, const struct hm_lite_lea
     if (!lease->call) {
         return; /* the client has never contacted this node */
     }
-    notify_client(
-        leases, &entry->id, &lease->lite.addr,
-        &(struct reported){.call = lease->call,
-                           .status = status,
-                           .reason = reason,
-                           .version = hm_version_newer(&lease->version, &newest),
-                           .committed = !hm_version_is_newer(&lease->version, &lease->committed)});
+    notify_client(leases, &entry->id, &lease->lite.addr,
+                  &(struct keepalive_outcome){
+                      .call = lease->call,
+                      .status = status,
+                      .reason = reason,
+                      .version = hm_version_newer(&lease->version, &newest),
+                      .committed = !hm_version_is_newer(&lease->version, &lease->committed)});
 }
 
 /* ---- pushes and log requests ---- */
@@ -421,7 +421,7 @@ static void refuse_second(struct hm_lite_leases *leases, const struct hm_peer *s
              "--service to one process",
              name->text, HM_ADDR_TEXT(first));
     notify_client(leases, &second->id, &second->addr,
-                  &(struct reported){
+                  &(struct keepalive_outcome){
                       .call = call, .status = HM_NAME_TAKEN, .reason = hm_bytes_of_text(reason)});
 }
 
@@ -440,9 +440,9 @@ static void notify_former_holder(struct hm_lite_leases *leases, const struct hm_
     if (alive->cluster) {
         refuse_second(leases, &former, lease->call, &alive->name, &from->addr);
     } else {
-        notify_client(
-            leases, &former.id, &former.addr,
-            &(struct reported){.call = lease->call, .status = HM_STALE, .version = alive->version});
+        notify_client(leases, &former.id, &former.addr,
+                      &(struct keepalive_outcome){
+                          .call = lease->call, .status = HM_STALE, .version = alive->version});
     }
 }
 
@@ -465,7 +465,7 @@ static enum hm_status keep_lite_host(struct hm_lite_leases *leases, hm_ms now,
     struct hm_lite_leases_entry *entry = leases->count - leases->records < UNRECORDED_MAX
                                              ? find_or_add(leases, &from->id)
                                              : find_entry(leases, &from->id);
-    struct reported reported = {.call = alive->call, .status = HM_FULL};
+    struct keepalive_outcome reported = {.call = alive->call, .status = HM_FULL};
     if (!entry) {
         reported.reason = hm_bytes_of_text("this node has reached its limit of lite clients");
         notify_client(leases, &from->id, &from->addr, &reported);
@@ -477,7 +477,8 @@ static enum hm_status keep_lite_host(struct hm_lite_leases *leases, hm_ms now,
     }
     struct hm_version newest = newest_of(leases, entry);
     if (hm_lite_keepalive_is_stale(entry->lease, &newest, alive, config)) {
-        reported = (struct reported){.call = alive->call, .status = HM_STALE, .version = newest};
+        reported =
+            (struct keepalive_outcome){.call = alive->call, .status = HM_STALE, .version = newest};
         if (entry->lease) {
             entry->lease->lite.addr = from->addr;
         }
@@ -559,7 +560,7 @@ enum hm_status hm_lite_leases_input(struct hm_lite_leases *leases, hm_ms now,
         return HM_BAD_ARGUMENT;
     }
     const struct hm_keepalive *alive = &message->keepalive;
-    struct reported reported = {.call = alive->call, .status = HM_OK};
+    struct keepalive_outcome reported = {.call = alive->call, .status = HM_OK};
     HM_LOCAL(hm_buf, config);
     struct hm_addr seen = seen_at(leases, &from->addr);
     const char *problem = hm_lite_keepalive_read(alive, &seen, &config);

@@ -29,21 +29,21 @@ static bool comes_before(const struct rank *a, const struct rank *b)
 }
 
 size_t hm_lite_leases_rank(const struct hm_lite_leases *leases, const struct hm_id *lite,
-                           struct hm_peer *out, size_t most)
+                           struct hm_peer *out, size_t capacity)
 {
     struct rank ranks[HM_LITE_LEASES_RANKED_MAX];
     size_t count = 0;
-    HM_ASSERT(most <= HM_LITE_LEASES_RANKED_MAX);
+    HM_ASSERT(capacity <= HM_LITE_LEASES_RANKED_MAX);
     HM_EACH(leases->candidates, leases->candidate_count, one) {
         struct rank rank = {one->doubtful, rendezvous_score(lite, &one->peer.id)};
         size_t at = count;
         while (at > 0 && comes_before(&rank, &ranks[at - 1])) {
             at--;
         }
-        if (at == most) {
+        if (at == capacity) {
             continue;
         }
-        count += count < most;
+        count += count < capacity;
         memmove(out + at + 1, out + at, (count - at - 1) * sizeof *out);
         memmove(ranks + at + 1, ranks + at, (count - at - 1) * sizeof *ranks);
         out[at] = one->peer;

@@ -149,12 +149,12 @@ static bool insert_on_ring(struct hm_partial_view *slice, uint32_t number,
     if (at == HM_RINGS_DEPTH || (at == side->known && !closed)) {
         return false;
     }
-    uint8_t kept = keep_peer(slice, peer);
+    uint8_t peer_index = keep_peer(slice, peer);
     side->known = side->known < HM_RINGS_DEPTH ? (uint8_t)(side->known + 1) : side->known;
     for (uint8_t i = (uint8_t)(side->known - 1); i > at; i--) {
         side->peers[i] = side->peers[i - 1];
     }
-    side->peers[at] = kept;
+    side->peers[at] = peer_index;
     const struct hm_peer *last = &slice->peers[side->peers[side->known - 1]];
     side->extent = (uint8_t)(ring_distance(slice, number, hm_ring_hash(&last->id)) >> EXTENT_SHIFT);
     return true;
@@ -162,7 +162,7 @@ static bool insert_on_ring(struct hm_partial_view *slice, uint32_t number,
 
 static void plan_request(struct hm_partial_view *slice, hm_ms now)
 {
-    if (hm_partial_view_is_whole(slice)) {
+    if (hm_partial_view_is_complete(slice)) {
         slice->request_at = HM_NEVER;
         slice->tries = 0;
     } else if (slice->request_at == HM_NEVER) {
@@ -193,14 +193,15 @@ static void check_slice(const struct hm_partial_view *slice)
     uint32_t stands = (uint32_t)HM_SUM(slice->sides, side_count(slice), one, one->known);
     HM_ASSERT(slice->count <= stands); /* each peer is on at least one side */
     HM_ASSERT(slice->reported_count <= REPLIES_MAX);
-    HM_ASSERT(hm_partial_view_is_whole(slice) == (slice->request_at == HM_NEVER));
+    HM_ASSERT(hm_partial_view_is_complete(slice) == (slice->request_at == HM_NEVER));
     for (size_t i = 0; i < hm_check_count(side_count(slice)); i++) {
         check_side(slice, (uint32_t)hm_check_at(side_count(slice), slice->position, i));
     }
 }
 
 void hm_partial_view_start(struct hm_partial_view *slice, hm_ms now, uint64_t position,
-                           uint64_t others, const struct hm_peer *peers, size_t count, bool whole)
+                           uint64_t others, const struct hm_peer *peers, size_t count,
+                           bool is_complete)
 {
     for (uint32_t side = 0; side < side_count(slice); side++) {
         slice->sides[side] = (struct hm_partial_view_side){0};
@@ -211,7 +212,7 @@ void hm_partial_view_start(struct hm_partial_view *slice, hm_ms now, uint64_t po
     slice->position = position;
     slice->others = others;
     slice->request_at = HM_NEVER;
-    for (size_t i = 0; whole && i < count; i++) {
+    for (size_t i = 0; is_complete && i < count; i++) {
         uint64_t hash = hm_ring_hash(&peers[i].id);
         if (hm_id_equal(&peers[i].id, &slice->config.self)) {
             continue;
@@ -447,8 +448,8 @@ size_t hm_partial_view_neighbours(const struct hm_partial_view *slice, struct hm
     return count;
 }
 
-size_t hm_partial_view_beside(const struct hm_partial_view *slice, uint32_t ring, bool forward,
-                              struct hm_peer *out)
+size_t hm_partial_view_neighbors(const struct hm_partial_view *slice, uint32_t ring, bool forward,
+                                 struct hm_peer *out)
 {
     const struct hm_partial_view_side *side = &slice->sides[2 * ring + !forward];
     for (uint8_t i = 0; i < side->known; i++) {
@@ -472,7 +473,7 @@ bool hm_partial_view_holds(const struct hm_partial_view *slice, const struct hm_
     return false;
 }
 
-bool hm_partial_view_is_whole(const struct hm_partial_view *slice)
+bool hm_partial_view_is_complete(const struct hm_partial_view *slice)
 {
     return !HM_FIND(slice->sides, side_count(slice), side, side->known < wanted_count(slice));
 }

@@ -73,10 +73,11 @@ void hm_partial_view_fini(struct hm_partial_view *slice);
 
 /* Initializes the slice at a position of the `members` feed. `peers` must include all neighbours
  * of this node; the node itself is skipped. `others` is the number of members other than this
- * node. If `whole` is false, the list may be incomplete, so the slice ignores it and requests
+ * node. If `is_complete` is false, the list may be incomplete, so the slice ignores it and requests
  * its neighbours. */
 void hm_partial_view_start(struct hm_partial_view *slice, hm_ms now, uint64_t position,
-                           uint64_t others, const struct hm_peer *peers, size_t count, bool whole);
+                           uint64_t others, const struct hm_peer *peers, size_t count,
+                           bool is_complete);
 
 /* Apply a join, a leave or an address change, in feed order. Return true if the slice changed.
  * Events about this node are ignored. */
@@ -103,10 +104,10 @@ size_t hm_partial_view_observers(const struct hm_partial_view *slice, struct hm_
 size_t hm_partial_view_neighbours(const struct hm_partial_view *slice, struct hm_peer *out);
 /* Writes the known members of one side, nearest first, and returns the count. `out` must hold
  * HM_RINGS_DEPTH entries. */
-size_t hm_partial_view_beside(const struct hm_partial_view *slice, uint32_t ring, bool forward,
-                              struct hm_peer *out);
+size_t hm_partial_view_neighbors(const struct hm_partial_view *slice, uint32_t ring, bool forward,
+                                 struct hm_peer *out);
 
 /* Returns true if `id` is in the slice or in a deferred response. */
 bool hm_partial_view_holds(const struct hm_partial_view *slice, const struct hm_id *id);
 /* Returns true if every side has HM_RINGS_DEPTH members, or all members of a smaller cluster. */
-bool hm_partial_view_is_whole(const struct hm_partial_view *slice);
+bool hm_partial_view_is_complete(const struct hm_partial_view *slice);

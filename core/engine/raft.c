@@ -8,10 +8,10 @@
  * far. */
 #define TERM_STEP (UINT64_C(1) << 32)
 
-static uint32_t clamp_value(uint32_t value, uint32_t preset, uint32_t most)
+static uint32_t clamp_value(uint32_t value, uint32_t preset, uint32_t max_value)
 {
     value = value ? value : preset;
-    return hm_min(value, most);
+    return hm_min(value, max_value);
 }
 
 struct hm_raft *hm_raft_new(const struct hm_raft_config *config, hm_ms now)
@@ -274,8 +274,8 @@ uint64_t hm_raft_generation(const struct hm_raft *raft)
 static bool is_term_possible(const struct hm_raft *raft, const struct hm_message *message)
 {
     bool has_log = raft->voters_count || raft_log_last(&raft->log);
-    uint64_t most = has_log ? raft->term + TERM_STEP : RAFT_NUMBER_MAX;
-    return message->append.term <= hm_min(most, RAFT_NUMBER_MAX);
+    uint64_t max_term = has_log ? raft->term + TERM_STEP : RAFT_NUMBER_MAX;
+    return message->append.term <= hm_min(max_term, RAFT_NUMBER_MAX);
 }
 
 static enum hm_status dispatch_message(struct hm_raft *raft, const struct hm_peer *from,

@@ -54,9 +54,9 @@ void raft_log_cut(struct raft_log *log, uint64_t from)
 {
     HM_ASSERT(from > log->base_index);
     if (from <= raft_log_last(log)) {
-        size_t kept = (size_t)(from - log->base_index - 1);
-        release_entries(log, kept, log->count);
-        log->count = kept;
+        size_t retained_count = (size_t)(from - log->base_index - 1);
+        release_entries(log, retained_count, log->count);
+        log->count = retained_count;
     }
 }
 

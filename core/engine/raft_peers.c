@@ -50,7 +50,7 @@ void raft_peers_sync(struct hm_raft *raft)
         peer->voting = voter->voting;
         peer->leaving_until = 0;
     }
-    size_t kept = 0;
+    size_t retained_count = 0;
     HM_EACH(raft->peers, raft->peers_count, peer) {
         bool stays =
             raft_voters_find(raft->voters, raft->voters_count, &peer->peer.id) < raft->voters_count;
@@ -63,10 +63,10 @@ void raft_peers_sync(struct hm_raft *raft)
         if (!stays && (reported || raft->now >= peer->leaving_until)) {
             free_peer(peer);
         } else {
-            raft->peers[kept++] = *peer;
+            raft->peers[retained_count++] = *peer;
         }
     }
-    raft->peers_count = kept;
+    raft->peers_count = retained_count;
 }
 
 hm_ms raft_quorum_contact_time(const struct hm_raft *raft, hm_ms now)

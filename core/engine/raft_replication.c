@@ -216,8 +216,10 @@ static void send_committed(struct hm_raft *raft, const struct raft_peer *peer, u
 {
     if (index >= raft->log.base_index && index < raft->commit) {
         struct raft_peer copy = *peer;
-        uint32_t most = (uint32_t)hm_min(raft->commit - index, raft->config.batch_entries_max);
-        uint32_t count = raft_log_batch(&raft->log, index + 1, most, raft->config.batch_bytes_max);
+        uint32_t max_entries =
+            (uint32_t)hm_min(raft->commit - index, raft->config.batch_entries_max);
+        uint32_t count =
+            raft_log_batch(&raft->log, index + 1, max_entries, raft->config.batch_bytes_max);
         send_append(raft, &copy, index, count, &(struct sent){.has_round = true});
     }
 }

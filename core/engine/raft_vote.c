@@ -22,9 +22,9 @@ void raft_default_times(struct hm_raft_config *config)
  * EXTRA_WAIT_MS. This only delays elections and does not affect safety. */
 void raft_note_gap(struct hm_raft *raft, hm_ms after)
 {
-    hm_ms most = EXTENSION_ELECTIONS_MAX * raft->config.election_ms;
+    hm_ms max_extension_ms = EXTENSION_ELECTIONS_MAX * raft->config.election_ms;
     hm_ms more = after > 3 * raft->config.heartbeat_ms ? 2 * after : 0;
-    more = hm_min(more, most);
+    more = hm_min(more, max_extension_ms);
     if (more && (more >= raft->timeout_extension || raft->now >= raft->patient_until)) {
         raft->timeout_extension = more;
         raft->patient_until = raft->now + EXTRA_WAIT_MS;

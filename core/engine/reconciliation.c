@@ -195,11 +195,12 @@ static void send_versions(struct hm_reconcile *reconcile, const struct hm_peer *
     struct hm_message message = HM_MSG(reconcile_versions);
     struct hm_reconcile_versions *out = &message.reconcile_versions;
     struct hm_reconcile_host host;
-    uint32_t most;
-    out->parts = (uint16_t)choose_buckets(reconcile, parts, &most);
-    out->versions = hm_alloc(most, sizeof *out->versions);
+    uint32_t max_hosts;
+    out->parts = (uint16_t)choose_buckets(reconcile, parts, &max_hosts);
+    out->versions = hm_alloc(max_hosts, sizeof *out->versions);
     out->answer = answer;
-    for (size_t cursor = 0; out->versions_count < most && next_host(reconcile, &cursor, &host);) {
+    for (size_t cursor = 0;
+         out->versions_count < max_hosts && next_host(reconcile, &cursor, &host);) {
         if (out->parts >> bucket_of(&host.id) & 1) {
             out->versions[out->versions_count++] =
                 (struct hm_host_state){.host = host.id, .version = host.version};

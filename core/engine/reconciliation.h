@@ -64,7 +64,7 @@ void hm_reconcile_fini(struct hm_reconcile *reconcile);
 void hm_reconcile_count(struct hm_reconcile_bucket parts[HM_RECONCILE_BUCKETS],
                         const struct hm_id *host, const struct hm_version *version, bool in);
 
-/* Offers a config from a push or a peer. Returns the status of the `take` callback, HM_NOT_READY
+/* Offers a config from a push or a peer. Returns the status of the `deliver` callback, HM_NOT_READY
  * (buffered until the host is a member), HM_FULL (buffer full), HM_TOO_LARGE, or HM_BAD_ARGUMENT
  * (no config or no version). */
 enum hm_status hm_reconcile_offer(struct hm_reconcile *reconcile, hm_ms now,

@@ -199,14 +199,14 @@ static uint32_t step_back(const struct hm_rings_ring *ring, struct spot *spot)
     return ring->blocks[spot->block].members[--spot->at];
 }
 
-size_t hm_rings_beside(const struct hm_rings *rings, uint32_t number, const struct hm_id *id,
-                       bool forward, uint32_t *out, size_t most)
+size_t hm_rings_neighbors(const struct hm_rings *rings, uint32_t number, const struct hm_id *id,
+                          bool forward, uint32_t *out, size_t capacity)
 {
     const struct hm_rings_ring *ring = &rings->rings[number];
     struct key key = key_of(number, id);
     struct spot spot = find_spot(rings, number, &key);
     size_t count = 0;
-    for (size_t steps = 0; steps < rings->count && count < most; steps++) {
+    for (size_t steps = 0; steps < rings->count && count < capacity; steps++) {
         uint32_t member = forward ? step_on(ring, &spot) : step_back(ring, &spot);
         if (!hm_id_equal(rings->config.id_of(rings->config.context, member), id)) {
             out[count++] = member;
@@ -217,21 +217,21 @@ size_t hm_rings_beside(const struct hm_rings *rings, uint32_t number, const stru
     return count;
 }
 
-static void add_distinct(uint32_t *out, size_t *count, size_t most, uint32_t member)
+static void add_distinct(uint32_t *out, size_t *count, size_t capacity, uint32_t member)
 {
     for (size_t i = 0; i < *count; i++) {
         if (out[i] == member) {
             return;
         }
     }
-    if (*count < most) {
+    if (*count < capacity) {
         out[(*count)++] = member;
     }
 }
 
 size_t hm_rings_observers(const struct hm_rings *rings, const struct hm_id *id,
                           bool (*is_live)(void *context, const struct hm_id *id), void *context,
-                          uint32_t *out, size_t most)
+                          uint32_t *out, size_t capacity)
 {
     size_t count = 0;
     for (uint32_t number = 0; number < rings->config.rings; number++) {
@@ -244,7 +244,7 @@ size_t hm_rings_observers(const struct hm_rings *rings, const struct hm_id *id,
                 break; /* the whole ring was seen */
             }
             if (!is_live || is_live(context, other)) {
-                add_distinct(out, &count, most, member);
+                add_distinct(out, &count, capacity, member);
                 break;
             }
         }
@@ -257,10 +257,10 @@ size_t hm_rings_slice(const struct hm_rings *rings, const struct hm_id *id, uint
     size_t count = 0;
     for (uint32_t ring = 0; ring < rings->config.rings; ring++) {
         for (int forward = 0; forward < 2; forward++) {
-            uint32_t beside[HM_RINGS_DEPTH];
-            size_t found = hm_rings_beside(rings, ring, id, forward, beside, HM_RINGS_DEPTH);
+            uint32_t neighbors[HM_RINGS_DEPTH];
+            size_t found = hm_rings_neighbors(rings, ring, id, forward, neighbors, HM_RINGS_DEPTH);
             for (size_t i = 0; i < found; i++) {
-                add_distinct(out, &count, HM_RINGS_SLICE_MAX, beside[i]);
+                add_distinct(out, &count, HM_RINGS_SLICE_MAX, neighbors[i]);
             }
         }
     }

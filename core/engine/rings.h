@@ -52,15 +52,15 @@ void hm_rings_fini(struct hm_rings *rings);
 void hm_rings_add(struct hm_rings *rings, uint32_t member);
 void hm_rings_remove(struct hm_rings *rings, uint32_t member);
 
-/* Writes up to `most` distinct successors of `id` on a ring, or predecessors if `forward` is
+/* Writes up to `max_count` distinct successors of `id` on a ring, or predecessors if `forward` is
  * false, nearest first. Excludes `id`, which need not be on the rings. Returns the count. */
-size_t hm_rings_beside(const struct hm_rings *rings, uint32_t ring, const struct hm_id *id,
-                       bool forward, uint32_t *out, size_t most);
-/* Writes up to `most` distinct observers of `id`: on each ring, the nearest predecessor for
+size_t hm_rings_neighbors(const struct hm_rings *rings, uint32_t ring, const struct hm_id *id,
+                          bool forward, uint32_t *out, size_t capacity);
+/* Writes up to `max_count` distinct observers of `id`: on each ring, the nearest predecessor for
  * which `is_live` is true (NULL accepts all). `id` need not be on the rings. Returns the count. */
 size_t hm_rings_observers(const struct hm_rings *rings, const struct hm_id *id,
                           bool (*is_live)(void *context, const struct hm_id *id), void *context,
-                          uint32_t *out, size_t most);
+                          uint32_t *out, size_t capacity);
 /* Writes the distinct members in the slice of `id` and returns the count. `out` must hold
  * HM_RINGS_SLICE_MAX entries. */
 size_t hm_rings_slice(const struct hm_rings *rings, const struct hm_id *id, uint32_t *out);

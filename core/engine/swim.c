@@ -6,7 +6,7 @@
 
 #define INDIRECT_EACH 4u   /* concurrent indirect probes per requester */
 #define TIMEOUT_MS    150u /* timeout of each probe phase, in addition to line_ms() */
-#define LINE_MOST_MS  1000u
+#define LINE_MAX_MS   1000u
 #define NONCE_TIME    0xfffull
 /* Number of helpers for indirect probes after a failed direct probe. */
 #define HELPERS           3u
@@ -14,15 +14,15 @@
 #define TRIES             5u   /* pings per direct probe, to tolerate packet loss */
 #define REFUSED_TRY_MS    30u  /* ping interval after a refusal */
 #define STOPPING_PROBE_MS 500u
-#define GRACE_MOST_S      3600u
-#define STOP_MOST_MS      10000u /* a stopping member that acks after this is alive */
+#define GRACE_MAX_S       3600u
+#define STOP_MAX_MS       10000u /* a stopping member that acks after this is alive */
 #define STALLED_MS        100u   /* a tick delayed by more indicates a local stall */
 /* This many pings of one probe within TOGETHER_MS indicate a local stall. */
 #define COPIES                    3u
 #define TOGETHER_MS               10u
 #define STALL_REPORT_MS           10000u /* how long acks report a stall */
-#define SLOWED_MOST               10u    /* maximum probe delay in poor health, in intervals */
-#define TURN_MOST                 32u    /* maximum probe delay an ack may request, in intervals */
+#define SLOWDOWN_MAX              10u    /* maximum probe delay in poor health, in intervals */
+#define REQUESTED_DELAY_MAX       32u    /* maximum probe delay an ack may request, in intervals */
 #define NEWCOMERS_FEW             2u
 #define NEW_MEMBER_TIMEOUT_FACTOR 4u /* timeout multiplier for a new member's first ack */
 /* Number of probe intervals in which every observer probes a subject once. */
@@ -81,14 +81,14 @@ static uint32_t new_nonce(struct hm_swim *swim, hm_ms now)
 static void note_answer_time(struct hm_swim_member *member, hm_ms took)
 {
     hm_ms usual = member->answer_ms ? (member->answer_ms + took + 1) / 2 : took + 1;
-    member->answer_ms = (uint16_t)hm_min(usual, LINE_MOST_MS);
+    member->answer_ms = (uint16_t)hm_min(usual, LINE_MAX_MS);
 }
 
 /* Returns the extra probe timeout for a distant member: enough time to retry one lost ping. */
 static uint32_t line_ms(const struct hm_swim *swim, const struct hm_swim_member *member)
 {
     hm_ms twice = 2 * answer_time(swim, member);
-    return (uint32_t)hm_min(twice, LINE_MOST_MS);
+    return (uint32_t)hm_min(twice, LINE_MAX_MS);
 }
 
 /* ---- the state of a member ---- */
@@ -181,7 +181,7 @@ static void note_incarnation(struct hm_swim *swim, struct hm_swim_member *member
 static void review_loss(struct hm_swim *swim, struct hm_swim_member *member)
 {
     uint32_t count = (uint32_t)__builtin_popcount(member->failures);
-    bool lossy = count > (member->lossy ? HM_SWIM_HISTORY_GOOD : HM_SWIM_HISTORY_BAD - 1);
+    bool lossy = count > (member->lossy ? HM_SWIM_HISTORY_RECOVERED : HM_SWIM_HISTORY_BAD - 1);
     if (lossy != member->lossy && member->state != HM_SWIM_STATE_GONE) {
         hm_swim_notify(swim, lossy ? HM_SWIM_GONE : HM_SWIM_BACK, member);
     }
@@ -225,9 +225,9 @@ static void send_probe_ping(struct hm_swim *swim, hm_ms now, struct hm_swim_memb
     struct hm_swim_probe *probe = &member->probe;
     hm_ms direct_until = probe->begun + probe->timeout_ms;
     hm_ms gap = direct_until > now ? (direct_until - now) / 2 : 0;
-    hm_ms most = probe->timeout_ms / TRIES + answer_time(swim, member);
+    hm_ms max_ms = probe->timeout_ms / TRIES + answer_time(swim, member);
     probe->tries++;
-    probe->try_at = probe->tries < TRIES && !probe->indirect ? now + hm_min(gap, most) : HM_NEVER;
+    probe->try_at = probe->tries < TRIES && !probe->indirect ? now + hm_min(gap, max_ms) : HM_NEVER;
     if (member->refusals) {
         probe->try_at = now + REFUSED_TRY_MS;
     } else if (member->state == HM_SWIM_STATE_GONE) {
@@ -323,7 +323,7 @@ static void probe_answered(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
     bool regular = member->probe.regular;
     bool requested = member->requested;
     swim->health -= swim->health > 0;
-    if (member->state == HM_SWIM_STATE_STOPPING && now >= member->since + STOP_MOST_MS) {
+    if (member->state == HM_SWIM_STATE_STOPPING && now >= member->since + STOP_MAX_MS) {
         member->state = HM_SWIM_STATE_ALIVE;
         hm_swim_notify(swim, HM_SWIM_ALIVE, member);
     }
@@ -500,7 +500,7 @@ static void tick_indirect_probes(struct hm_swim *swim, hm_ms now)
  * last scheduled observer. A retransmitted ping gets the same time. */
 static hm_ms give_turn(struct hm_swim *swim, hm_ms now, uint32_t nonce)
 {
-    if (swim->turn_at > now + TURN_MOST / 2 * HM_SWIM_INTERVAL_MS) {
+    if (swim->turn_at > now + REQUESTED_DELAY_MAX / 2 * HM_SWIM_INTERVAL_MS) {
         swim->turn_at = now; /* a burst of pings pushed the schedule too far out */
     }
     if (nonce != swim->turn_nonce || now > swim->given_at + HM_SWIM_INTERVAL_MS) {
@@ -537,12 +537,12 @@ static enum hm_status handle_ping(struct hm_swim *swim, hm_ms now, const struct 
     return HM_OK;
 }
 
-/* A node in poor health probes less often, but at least every `most` ms. If it has been removed,
- * no node probes it, and only the replies to its own probes reveal the removal. */
-static hm_ms slow_down(hm_ms again, uint32_t health, hm_ms most)
+/* A node in poor health probes less often, but at least every `max_count` ms. If it has been
+ * removed, no node probes it, and only the replies to its own probes reveal the removal. */
+static hm_ms slow_down(hm_ms again, uint32_t health, hm_ms max_ms)
 {
     hm_ms later = again * (health + 1);
-    later = hm_min(later, most);
+    later = hm_min(later, max_ms);
     return hm_max(later, again);
 }
 
@@ -568,9 +568,9 @@ static enum hm_status handle_ack(struct hm_swim *swim, hm_ms now, const struct h
     if (member && member->probe.active && member->probe.nonce == ack->nonce) {
         hm_ms interval = HM_SWIM_INTERVAL_MS;
         hm_ms again = ack->again_ms;
-        if (member->probe.regular && again >= interval / 2 && again <= TURN_MOST * interval &&
-            !member->failures) {
-            member->regular_at = now + slow_down(again, swim->health, SLOWED_MOST * interval);
+        if (member->probe.regular && again >= interval / 2 &&
+            again <= REQUESTED_DELAY_MAX * interval && !member->failures) {
+            member->regular_at = now + slow_down(again, swim->health, SLOWDOWN_MAX * interval);
         }
         member->knows = true;
         if (member->incarnation > ack->incarnation + REFUTED_AHEAD) {
@@ -655,7 +655,7 @@ static enum hm_status handle_stopping(struct hm_swim *swim, hm_ms now, const str
     if (incarnation < member->incarnation && !same) {
         return HM_STALE;
     }
-    uint16_t grace_s = (uint16_t)hm_min(stopping->grace_s, GRACE_MOST_S);
+    uint16_t grace_s = (uint16_t)hm_min(stopping->grace_s, GRACE_MAX_S);
     if (member->state == HM_SWIM_STATE_STOPPING && same) {
         member->grace_s = (uint16_t)hm_max(grace_s, member->grace_s);
         hm_swim_keep_stopping(member);
@@ -735,18 +735,18 @@ void hm_swim_probe_now(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
 /* Counts a refused ping. Returns true if the refusals now indicate a crash. */
 static bool is_crash(const struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
 {
-    hm_ms least = ANSWERS * answer_time(swim, member);
-    hm_ms most = REFUSAL_WINDOW_MS + least;
+    hm_ms min_ms = ANSWERS * answer_time(swim, member);
+    hm_ms max_ms = REFUSAL_WINDOW_MS + min_ms;
     if (!member->refusable) {
         return false;
     }
     member->refusable = false;
-    if (!member->refusals || now > member->refused_at + most) {
+    if (!member->refusals || now > member->refused_at + max_ms) {
         member->refusals = 0;
         member->refused_at = now;
     }
     if (member->refusals + 1 == HM_SWIM_REFUSALS) {
-        return now >= member->refused_at + least;
+        return now >= member->refused_at + min_ms;
     }
     member->refusals++;
     return false;

@@ -14,14 +14,14 @@
 
 #include "core/engine/effect.h"
 
-#define HM_SWIM_CONFIRMERS_MAX 3u     /* confirmations that shorten a suspicion (Lifeguard's K) */
-#define HM_SWIM_INDIRECT_MAX   32u    /* concurrent probes on behalf of other nodes */
-#define HM_SWIM_HEALTH_MAX     8u     /* maximum local health multiplier (Lifeguard's S) */
-#define HM_SWIM_TEMPORARY_MS   10000u /* how long a temporary member is monitored */
-#define HM_SWIM_REFUSALS       3u     /* refused pings that indicate a crash */
-#define HM_SWIM_HISTORY        10u    /* regular direct probes whose outcome is remembered */
-#define HM_SWIM_HISTORY_BAD    4u     /* failures that indicate one-way loss (Rapid, 4.1) */
-#define HM_SWIM_HISTORY_GOOD   1u     /* one-way loss ends when the failures drop to this number */
+#define HM_SWIM_CONFIRMERS_MAX    3u  /* confirmations that shorten a suspicion (Lifeguard's K) */
+#define HM_SWIM_INDIRECT_MAX      32u /* concurrent probes on behalf of other nodes */
+#define HM_SWIM_HEALTH_MAX        8u  /* maximum local health multiplier (Lifeguard's S) */
+#define HM_SWIM_TEMPORARY_MS      10000u /* how long a temporary member is monitored */
+#define HM_SWIM_REFUSALS          3u     /* refused pings that indicate a crash */
+#define HM_SWIM_HISTORY           10u    /* regular direct probes whose outcome is remembered */
+#define HM_SWIM_HISTORY_BAD       4u     /* failures that indicate one-way loss (Rapid, 4.1) */
+#define HM_SWIM_HISTORY_RECOVERED 1u /* one-way loss ends when the failures drop to this number */
 
 #define HM_SWIM_INTERVAL_MS 800u /* interval at which each node is probed */
 
@@ -183,9 +183,9 @@ hm_ms hm_swim_deadline(const struct hm_swim *swim);
 enum hm_swim_state hm_swim_state(const struct hm_swim *swim, const struct hm_id *id);
 /* Resets the state of a node that has rejoined. */
 void hm_swim_forget(struct hm_swim *swim, hm_ms now, const struct hm_id *id);
-/* Writes up to `most` ids of monitored nodes that are suspect, stopping or gone. Returns the
+/* Writes up to `max_count` ids of monitored nodes that are suspect, stopping or gone. Returns the
  * count. */
-size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t most);
+size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t capacity);
 /* Returns the highest known incarnation of this node or a monitored node, or 0 for other nodes. */
 uint64_t hm_swim_incarnation(const struct hm_swim *swim, const struct hm_id *id);
 /* Returns the address at which a node is probed, or NULL if the node is not monitored. */

@@ -9,7 +9,7 @@ static void check_history(const struct hm_swim_member *member)
 {
     uint32_t failed = (uint32_t)__builtin_popcount(member->failures);
     HM_ASSERT(member->failures >> HM_SWIM_HISTORY == 0);
-    HM_ASSERT(member->lossy ? failed > HM_SWIM_HISTORY_GOOD : failed < HM_SWIM_HISTORY_BAD);
+    HM_ASSERT(member->lossy ? failed > HM_SWIM_HISTORY_RECOVERED : failed < HM_SWIM_HISTORY_BAD);
 }
 
 static void check_member(const struct hm_swim *swim, size_t at)

@@ -80,7 +80,7 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
     bool lost = has_lost_subject(swim, subjects, count);
     size_t temporary = keep_stopping_members(swim);
     struct hm_swim_member *members = hm_alloc(count + temporary, sizeof *members);
-    size_t kept = 0;
+    size_t retained_count = 0;
     for (size_t i = 0; i < count; i++) {
         if (hm_id_equal(&subjects[i].id, &swim->config.self.id)) {
             continue;
@@ -89,27 +89,28 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
         /* State observed at the old address does not apply to a new address. */
         bool keeps_state = old && (old->state == HM_SWIM_STATE_STOPPING ||
                                    hm_addr_equal(&old->peer.addr, &subjects[i].addr));
-        members[kept] = keeps_state ? *old : new_member(swim, now, &subjects[i]);
-        members[kept].inherited = old && !old->temporary ? old->inherited : lost;
-        if (members[kept].temporary) { /* schedule its first regular probe */
-            members[kept].regular_at = first_turn(swim, now);
-            members[kept].since =
-                members[kept].state == HM_SWIM_STATE_ALIVE ? now : members[kept].since;
+        members[retained_count] = keeps_state ? *old : new_member(swim, now, &subjects[i]);
+        members[retained_count].inherited = old && !old->temporary ? old->inherited : lost;
+        if (members[retained_count].temporary) { /* schedule its first regular probe */
+            members[retained_count].regular_at = first_turn(swim, now);
+            members[retained_count].since = members[retained_count].state == HM_SWIM_STATE_ALIVE
+                                                ? now
+                                                : members[retained_count].since;
         }
-        members[kept].temporary = false;
-        members[kept++].peer = subjects[i];
+        members[retained_count].temporary = false;
+        members[retained_count++].peer = subjects[i];
         if (old) {
             old->temporary = false; /* it is a subject now */
         }
     }
     for (size_t i = 0; i < swim->count; i++) {
         if (swim->members[i].temporary) {
-            members[kept++] = swim->members[i];
+            members[retained_count++] = swim->members[i];
         }
     }
     hm_free(swim->members);
     swim->members = members;
-    swim->count = kept;
+    swim->count = retained_count;
     hm_swim_plan(swim);
     hm_swim_check(swim, now);
 }
@@ -131,19 +132,19 @@ void hm_swim_forget(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
 
 void hm_swim_set_helpers(struct hm_swim *swim, const struct hm_peer *helpers, size_t count)
 {
-    size_t kept = 0;
+    size_t retained_count = 0;
     size_t subjects = subject_count(swim);
     struct hm_peer *list = hm_alloc(count, sizeof *list);
-    for (size_t i = 0; i < count && subjects + kept < HELPERS_ENOUGH; i++) {
+    for (size_t i = 0; i < count && subjects + retained_count < HELPERS_ENOUGH; i++) {
         const struct hm_swim_member *member = hm_swim_find(swim, &helpers[i].id);
         if (!hm_id_equal(&helpers[i].id, &swim->config.self.id) && (!member || member->temporary)) {
-            list[kept++] = helpers[i];
+            list[retained_count++] = helpers[i];
         }
     }
     hm_free(swim->helpers);
-    swim->helpers = kept ? hm_resize(list, kept, sizeof *list) : NULL;
-    swim->helper_count = kept;
-    if (kept == 0) {
+    swim->helpers = retained_count ? hm_resize(list, retained_count, sizeof *list) : NULL;
+    swim->helper_count = retained_count;
+    if (retained_count == 0) {
         hm_free(list);
     }
 }
@@ -190,10 +191,10 @@ enum hm_swim_state hm_swim_state(const struct hm_swim *swim, const struct hm_id 
     return member->lossy ? HM_SWIM_STATE_GONE : (enum hm_swim_state)member->state;
 }
 
-size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t most)
+size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t capacity)
 {
     size_t count = 0;
-    for (size_t i = 0; i < swim->count && count < most; i++) {
+    for (size_t i = 0; i < swim->count && count < capacity; i++) {
         const struct hm_swim_member *member = &swim->members[i];
         if (member->state != HM_SWIM_STATE_ALIVE || member->lossy) {
             out[count++] = member->peer.id;

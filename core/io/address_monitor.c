@@ -194,7 +194,7 @@ static enum hm_status start_daemon(struct hm_address_monitor *monitor,
         .shared_user = config->shared_user,
         .join = config->join,
         .join_count = config->join_count,
-        .kept = config->kept,
+        .handover = config->handover,
         .events = {monitor, on_log, on_ready, on_stopped, on_waiting},
     };
     node.addr = own->addr;

@@ -39,7 +39,7 @@ struct hm_address_monitor_config {
     bool shared_user; /* this and the following fields are as in hm_daemon_config */
     const char *const *join;
     size_t join_count;
-    struct hm_socket_handover *kept;
+    struct hm_socket_handover *handover;
     struct hm_address_monitor_events events;
 };
 

@@ -83,9 +83,9 @@ static int open_input(const struct job *job)
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return -1;
     }
-    bool whole = write(ends[1], job->input.data, job->input.size) == (ssize_t)job->input.size;
+    bool is_written = write(ends[1], job->input.data, job->input.size) == (ssize_t)job->input.size;
     close(ends[1]);
-    if (!whole) {
+    if (!is_written) {
         close(ends[0]);
         return -1;
     }

@@ -38,13 +38,13 @@ struct hm_daemon {
     uv_loop_t *loop;
     struct hm_daemon_events events;
     struct hm_module_io io;
-    struct hm_socket_handover *kept;
+    struct hm_socket_handover *handover;
     struct hm_thread_queue *posts;
     struct hm_node *node;
     struct hm_transport *transport;
     struct hm_disk *disk;
-    struct hm_disk *beside; /* a second thread for the same directory: large snapshots must not
-                               delay the journal */
+    struct hm_disk *background_disk; /* a second thread for the same directory: large snapshots must
+                               not delay the journal */
     struct hm_control_server *control;
     struct hm_resolver *resolver;
     struct hm_timer *resolve; /* resolves the names in `join` again until the node is ready */
@@ -106,7 +106,7 @@ static void perform_action(struct hm_daemon *daemon, const struct hm_io_action *
         hm_transport_hold(daemon->transport, &action->addr, action->hold);
         break;
     case HM_IO_ACTION_DISK:
-        hm_disk_submit(action->beside ? daemon->beside : daemon->disk, action->ops,
+        hm_disk_submit(action->is_background ? daemon->background_disk : daemon->disk, action->ops,
                        action->op_count, action->number);
         break;
     case HM_IO_ACTION_CLUSTER_REQUEST:
@@ -562,25 +562,25 @@ static enum hm_status load_federation_key(void *context, const char *key_file, s
 static void keep_sockets(void *context, const char *name, const int *fds, size_t count)
 {
     const struct hm_daemon *daemon = context;
-    hm_socket_handover_add(daemon->kept, name, fds, count);
+    hm_socket_handover_add(daemon->handover, name, fds, count);
 }
 
 static int take_socket(void *context, const char *name, size_t i)
 {
     const struct hm_daemon *daemon = context;
-    return hm_socket_handover_take(daemon->kept, name, i);
+    return hm_socket_handover_take(daemon->handover, name, i);
 }
 
 static const char *saved_socket_name(void *context, size_t i)
 {
     const struct hm_daemon *daemon = context;
-    return hm_socket_handover_name(daemon->kept, i);
+    return hm_socket_handover_name(daemon->handover, i);
 }
 
 static void drop_sockets(void *context, const char *name)
 {
     const struct hm_daemon *daemon = context;
-    hm_socket_handover_drop(daemon->kept, name);
+    hm_socket_handover_drop(daemon->handover, name);
 }
 
 /* ---- start and stop ---- */
@@ -684,7 +684,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
         .io = {daemon, module_watch, module_rewatch, module_unwatch, keep_sockets, take_socket,
                saved_socket_name, drop_sockets, add_post, make_secret, hm_port_lookup_scan,
                config->data, load_federation_key},
-        .kept = config->kept,
+        .handover = config->handover,
         .armed = HM_NEVER,
         .key_id = hm_key_id(config->key),
         .addr = config->node->addr,
@@ -711,7 +711,7 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
     daemon->settled = hm_timer_open(loop, on_settled, daemon);
     open_resolver(daemon, config->join, config->join_count);
     daemon->posts = hm_thread_queue_new(loop, before_module, daemon);
-    hm_socket_handover_begin(daemon->kept);
+    hm_socket_handover_begin(daemon->handover);
     enum hm_status status = start_node(daemon, config, error);
     if (status != HM_OK) {
         hm_daemon_close(daemon);
@@ -722,9 +722,9 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
                                                    &daemon->malformed_commands};
         daemon->control = hm_control_adopt(loop, config->control_fd, &commands);
     }
-    hm_socket_handover_end(daemon->kept);
+    hm_socket_handover_end(daemon->handover);
     daemon->disk = hm_disk_new(loop, config->data, &daemon->disk_times, on_disk_done, daemon);
-    daemon->beside = hm_disk_new(loop, config->data, NULL, on_disk_done, daemon);
+    daemon->background_disk = hm_disk_new(loop, config->data, NULL, on_disk_done, daemon);
     drain_actions(daemon);
     daemon->computed_us = hm_thread_cpu_us(); /* startup does not count as a stall */
     *out = daemon;
@@ -775,7 +775,7 @@ void hm_daemon_close(struct hm_daemon *daemon)
     hm_resolver_free(daemon->resolver);
     hm_control_free(daemon->control);
     hm_disk_free(daemon->disk);
-    hm_disk_free(daemon->beside);
+    hm_disk_free(daemon->background_disk);
     hm_transport_free(daemon->transport);
     hm_timer_close(daemon->timer);
     hm_node_free(daemon->node); /* modules close their watches and end their threads */

@@ -40,7 +40,7 @@ struct hm_daemon_config {
     const char *const *join; /* "HOST", "HOST:PORT"; names are resolved before every retry */
     size_t join_count;
     struct hm_socket_handover
-        *kept; /* must live until hm_daemon_close; NULL: no sockets are kept */
+        *handover; /* must live until hm_daemon_close; NULL: no sockets are kept */
     struct hm_daemon_events events;
 };
 

@@ -267,18 +267,18 @@ static bool read_file(int at, const char *name, uint8_t *into, size_t size)
     if (fd < 0) {
         return false;
     }
-    bool good = fsync(fd) == 0;
-    for (size_t done = 0; good && done < size;) {
+    bool ok = fsync(fd) == 0;
+    for (size_t done = 0; ok && done < size;) {
         ssize_t got = read(fd, into + done, size - done);
         if (got < 0 && errno == EINTR) {
             continue;
         }
         errno = got == 0 ? EIO : errno; /* the file is shorter than when it was listed */
-        good = got > 0;
-        done += good ? (size_t)got : 0;
+        ok = got > 0;
+        done += ok ? (size_t)got : 0;
     }
     hm_close(fd);
-    return good;
+    return ok;
 }
 
 /* ---- files that are read on demand ---- */

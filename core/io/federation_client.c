@@ -85,11 +85,11 @@ static bool send_request(struct hm_cluster_request *request)
                         HM_STREAM_FROM_ACCEPTOR);
     hm_cluster_seal(&seal, (struct hm_bytes){0}, &frames);
     hm_cluster_seal(&seal, hm_buf_view(&request->question), &frames);
-    bool good = send(request->fd, frames.data, frames.size, MSG_NOSIGNAL) == (ssize_t)frames.size;
+    bool ok = send(request->fd, frames.data, frames.size, MSG_NOSIGNAL) == (ssize_t)frames.size;
     hm_stream_seal_fini(&seal);
     hm_buf_clear(&request->got);
     request->greeted = true;
-    return good;
+    return ok;
 }
 
 static void handle_reply(struct hm_cluster_request *request, struct hm_bytes frame)

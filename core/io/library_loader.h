@@ -18,14 +18,14 @@ static inline bool hm_load_library(const char *library, const char *const names[
                                    void *out)
 {
     void *handle = dlopen(library, RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
-    bool whole = handle != NULL;
-    for (size_t i = 0; i < count && whole; i++) {
+    bool is_loaded = handle != NULL;
+    for (size_t i = 0; i < count && is_loaded; i++) {
         void *found = dlsym(handle, names[i]);
         memcpy((char *)out + i * sizeof found, &found, sizeof found);
-        whole = found != NULL;
+        is_loaded = found != NULL;
     }
     if (handle) {
         dlclose(handle);
     }
-    return whole;
+    return is_loaded;
 }

@@ -11,8 +11,8 @@
 #include <sodium.h>
 
 /* Maximum size of the payloads retained in case the peer has not accepted them. */
-#define KEPT_BYTES   4096u
-#define RETENTION_MS 1000u
+#define UNCONFIRMED_BYTES_MAX 4096u
+#define RETENTION_MS          1000u
 /* Maximum addresses per node id, which has several after a move, behind NAT, or if cloned. */
 #define ID_ROUTES_MAX 4u
 
@@ -31,8 +31,8 @@ struct hm_peer_route {
     /* The peer's salt, which frames refer to; with `id`, it identifies the session. */
     uint64_t salt;
     hm_ms used_at;
-    hm_ms kept_since;   /* time of the first payload in `kept` */
-    struct hm_buf kept; /* payloads sent since the peer's last frame: size u32, payload */
+    hm_ms unconfirmed_since;   /* time of the first payload in `is_held` */
+    struct hm_buf unconfirmed; /* payloads sent since the peer's last frame: size u32, payload */
 };
 
 static uint64_t hash_id(const struct hm_transport *transport, const struct hm_id *id)
@@ -66,7 +66,7 @@ static const struct hm_peer_session *find_session(const struct hm_transport *tra
 
 void hm_routes_fini(struct hm_peer_routes *routes)
 {
-    HM_FREE_ALL(routes->items, routes->count, route, hm_buf_fini(&route->kept));
+    HM_FREE_ALL(routes->items, routes->count, route, hm_buf_fini(&route->unconfirmed));
     hm_index_fini(&routes->by_id);
     *routes = (struct hm_peer_routes){0};
 }
@@ -84,7 +84,7 @@ static void drop_spare_routes(struct hm_transport *transport)
             hm_index_add(&routes->by_id, hash_id(transport, &route->id), (uint32_t)count);
             routes->items[count++] = *route;
         } else {
-            hm_buf_fini(&route->kept);
+            hm_buf_fini(&route->unconfirmed);
         }
     }
     routes->count = count;
@@ -130,7 +130,7 @@ static struct hm_peer_route *find_or_add_route(struct hm_transport *transport,
     }
     if (count >= ID_ROUTES_MAX) {
         route = idlest;
-        hm_buf_fini(&route->kept);
+        hm_buf_fini(&route->unconfirmed);
     } else {
         if (routes->count >= 2 * transport->limits.senders_max) {
             drop_spare_routes(transport);
@@ -146,13 +146,13 @@ static struct hm_peer_route *find_or_add_route(struct hm_transport *transport,
 /* Retains a payload for retransmission until a frame from the peer confirms the route. */
 static void keep_payload(struct hm_peer_route *route, hm_ms now, struct hm_bytes payload)
 {
-    if (route->kept.size == 0 || now >= route->kept_since + RETENTION_MS ||
-        route->kept.size + payload.size > KEPT_BYTES) {
-        hm_buf_clear(&route->kept);
-        route->kept_since = now;
+    if (route->unconfirmed.size == 0 || now >= route->unconfirmed_since + RETENTION_MS ||
+        route->unconfirmed.size + payload.size > UNCONFIRMED_BYTES_MAX) {
+        hm_buf_clear(&route->unconfirmed);
+        route->unconfirmed_since = now;
     }
-    hm_put_u32(&route->kept, (uint32_t)payload.size);
-    hm_buf_append(&route->kept, payload.data, payload.size);
+    hm_put_u32(&route->unconfirmed, (uint32_t)payload.size);
+    hm_buf_append(&route->unconfirmed, payload.data, payload.size);
 }
 
 void hm_routes_send(struct hm_transport *transport, const struct hm_receiver *to, bool brief,
@@ -188,7 +188,7 @@ void hm_routes_note_payload(struct hm_transport *transport, const struct hm_addr
          (route = next_route(transport, &session->peer.id, &cursor));) {
         if (route->state != ROUTE_UNRESOLVED && route->salt == session->peer.salt) {
             route->state = ROUTE_CONFIRMED;
-            hm_buf_fini(&route->kept);
+            hm_buf_fini(&route->unconfirmed);
         } else if (route->state == ROUTE_CONFIRMED) {
             route->state = ROUTE_DOUBTED;
         }
@@ -205,8 +205,8 @@ static struct hm_peer_route *find_waiting_route(const struct hm_transport *trans
     struct hm_peer_route *found = NULL;
     size_t cursor = 0;
     for (struct hm_peer_route *route; (route = next_route(transport, &peer->id, &cursor));) {
-        bool is_waiting =
-            route->kept.size > 0 && route->salt == answer->named_salt && route->salt != peer->salt;
+        bool is_waiting = route->unconfirmed.size > 0 && route->salt == answer->named_salt &&
+                          route->salt != peer->salt;
         if (is_waiting && (!found || hm_addr_equal(&route->addr, from))) {
             found = route;
         }
@@ -223,14 +223,14 @@ void hm_routes_handle_answer(struct hm_transport *transport, const struct hm_add
     }
     route->salt = answer->session->peer.salt;
     route->state = ROUTE_DOUBTED;
-    struct hm_reader kept = hm_reader_of(hm_buf_view(&route->kept));
-    bool is_recent = hm_transport_now(transport) < route->kept_since + 2 * RETENTION_MS;
-    while (is_recent && hm_reader_left(&kept) > 0) {
-        struct hm_bytes payload = hm_get_bytes(&kept, hm_get_u32(&kept));
+    struct hm_reader unconfirmed = hm_reader_of(hm_buf_view(&route->unconfirmed));
+    bool is_recent = hm_transport_now(transport) < route->unconfirmed_since + 2 * RETENTION_MS;
+    while (is_recent && hm_reader_left(&unconfirmed) > 0) {
+        struct hm_bytes payload = hm_get_bytes(&unconfirmed, hm_get_u32(&unconfirmed));
         hm_peer_seal_full(&transport->peers, transport->cluster, answer->session, payload,
                           &transport->frames);
         hm_datagrams_queue(transport, &route->addr);
         route->state = ROUTE_CONFIRMED; /* the peer establishes the session from this frame */
     }
-    hm_buf_fini(&route->kept);
+    hm_buf_fini(&route->unconfirmed);
 }

@@ -11,11 +11,11 @@
 
 #include <errno.h>
 
-#define LATELY_MS   10000u
-#define TRIES       3u
-#define TRY_GAP_MS  40u   /* slightly more than the interval at which SWIM repeats refused pings */
-#define ANSWER_MS   1000u /* timeout of a TCP attempt */
-#define CHECKS_MOST 256u
+#define LATELY_MS  10000u
+#define TRIES      3u
+#define TRY_GAP_MS 40u   /* slightly more than the interval at which SWIM repeats refused pings */
+#define ANSWER_MS  1000u /* timeout of a TCP attempt */
+#define CHECKS_MAX 256u
 
 /* An address with a verified ICMP error, and the TCP attempts to it. */
 struct hm_refusal_check {
@@ -131,7 +131,7 @@ void hm_port_unreachable_handle_icmp(struct hm_transport *transport, const struc
             return;
         }
     }
-    if (transport->check_count == CHECKS_MOST) {
+    if (transport->check_count == CHECKS_MAX) {
         return; /* table full: the next datagram will be refused as well */
     }
     struct hm_refusal_check *check = hm_alloc(1, sizeof *check);

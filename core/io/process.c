@@ -73,15 +73,15 @@ enum hm_status hm_process_find_user(const char *name, uid_t *uid, gid_t *gid, st
 enum hm_status hm_process_become(const char *name, uid_t uid, gid_t gid, struct hm_buf *error)
 {
     struct __user_cap_header_struct head = {.version = _LINUX_CAPABILITY_VERSION_3};
-    struct __user_cap_data_struct kept[_LINUX_CAPABILITY_U32S_3] = {{0}};
-    kept[0].effective = kept[0].permitted = 1u << CAP_NET_BIND_SERVICE;
+    struct __user_cap_data_struct capability_sets[_LINUX_CAPABILITY_U32S_3] = {{0}};
+    capability_sets[0].effective = capability_sets[0].permitted = 1u << CAP_NET_BIND_SERVICE;
     /* A container may lack this capability: then it is dropped, and is not needed there. */
     bool done = prctl(PR_SET_KEEPCAPS, 1, 0, 0, 0) == 0 && initgroups(name, gid) == 0 &&
                 setresgid(gid, gid, gid) == 0 && setresuid(uid, uid, uid) == 0;
     int why = errno;
-    if (done && syscall(SYS_capset, &head, kept) != 0) {
-        memset(kept, 0, sizeof kept);
-        done = syscall(SYS_capset, &head, kept) == 0;
+    if (done && syscall(SYS_capset, &head, capability_sets) != 0) {
+        memset(capability_sets, 0, sizeof capability_sets);
+        done = syscall(SYS_capset, &head, capability_sets) == 0;
         why = errno;
     }
     if (!done) {

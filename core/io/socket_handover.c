@@ -18,25 +18,25 @@
 #define BARRIER_MS 500
 #define CLOSING_MS 100
 
-struct kept {
+struct saved_socket {
     char name[HM_HANDOVER_NAME_MAX + 1];
     int fd;
     bool wanted; /* used by the node that started last */
 };
 
 struct hm_socket_handover {
-    struct kept *items;
+    struct saved_socket *items;
     size_t count;
 };
 
-static void add_socket(struct hm_socket_handover *kept, const char *name, size_t size, int fd)
+static void add_socket(struct hm_socket_handover *handover, const char *name, size_t size, int fd)
 {
-    struct kept item = {.fd = fd, .wanted = true};
+    struct saved_socket item = {.fd = fd, .wanted = true};
     if (fd < 0 || size > HM_HANDOVER_NAME_MAX) {
         return;
     }
     memcpy(item.name, name, size);
-    HM_APPEND(kept->items, kept->count) = item;
+    HM_APPEND(handover->items, handover->count) = item;
 }
 
 static long number_in(const char *variable)
@@ -47,14 +47,14 @@ static long number_in(const char *variable)
 
 /* Takes over the descriptors that systemd passed. $LISTEN_FDNAMES has a name for each one,
  * separated by colons. */
-static void adopt_passed_sockets(struct hm_socket_handover *kept)
+static void adopt_passed_sockets(struct hm_socket_handover *handover)
 {
     const char *names = getenv("LISTEN_FDNAMES");
     long count = number_in("LISTEN_PID") == getpid() ? number_in("LISTEN_FDS") : 0;
     for (int fd = FIRST_FD; fd < FIRST_FD + count && names; fd++) {
         size_t size = strcspn(names, ":");
         if (fcntl(fd, F_SETFD, FD_CLOEXEC) == 0) {
-            add_socket(kept, names, size, fd);
+            add_socket(handover, names, size, fd);
         }
         names = names[size] ? names + size + 1 : NULL;
     }
@@ -69,38 +69,38 @@ struct hm_socket_handover *hm_socket_handover_open(void)
     if (!getenv("NOTIFY_SOCKET")) {
         return NULL;
     }
-    struct hm_socket_handover *kept = hm_alloc(1, sizeof *kept);
-    adopt_passed_sockets(kept);
-    return kept;
+    struct hm_socket_handover *handover = hm_alloc(1, sizeof *handover);
+    adopt_passed_sockets(handover);
+    return handover;
 }
 
-void hm_socket_handover_free(struct hm_socket_handover *kept)
+void hm_socket_handover_free(struct hm_socket_handover *handover)
 {
-    if (kept) {
-        HM_FREE_ALL(kept->items, kept->count, item, close(item->fd));
+    if (handover) {
+        HM_FREE_ALL(handover->items, handover->count, item, close(item->fd));
     }
-    hm_free(kept);
+    hm_free(handover);
 }
 
-void hm_socket_handover_add(struct hm_socket_handover *kept, const char *name, const int *fds,
+void hm_socket_handover_add(struct hm_socket_handover *handover, const char *name, const int *fds,
                             size_t count)
 {
     char state[HM_HANDOVER_NAME_MAX + 64];
-    if (!kept || count == 0) {
+    if (!handover || count == 0) {
         return;
     }
     for (size_t i = 0; i < count; i++) {
-        add_socket(kept, name, strlen(name), fcntl(fds[i], F_DUPFD_CLOEXEC, FIRST_FD));
+        add_socket(handover, name, strlen(name), fcntl(fds[i], F_DUPFD_CLOEXEC, FIRST_FD));
     }
     /* FDPOLL=0: otherwise systemd would drop a socket with a pending error. */
     snprintf(state, sizeof state, "FDSTORE=1\nFDPOLL=0\nFDNAME=%s", name);
     (void)hm_notify_with(state, fds, count);
 }
 
-int hm_socket_handover_take(struct hm_socket_handover *kept, const char *name, size_t i)
+int hm_socket_handover_take(struct hm_socket_handover *handover, const char *name, size_t i)
 {
-    for (size_t at = 0; kept && at < kept->count; at++) {
-        struct kept *item = &kept->items[at];
+    for (size_t at = 0; handover && at < handover->count; at++) {
+        struct saved_socket *item = &handover->items[at];
         if (strcmp(item->name, name) == 0 && i-- == 0) {
             item->wanted = true;
             return fcntl(item->fd, F_DUPFD_CLOEXEC, FIRST_FD);
@@ -109,9 +109,9 @@ int hm_socket_handover_take(struct hm_socket_handover *kept, const char *name, s
     return -1;
 }
 
-const char *hm_socket_handover_name(const struct hm_socket_handover *kept, size_t i)
+const char *hm_socket_handover_name(const struct hm_socket_handover *handover, size_t i)
 {
-    return kept && i < kept->count ? kept->items[i].name : NULL;
+    return handover && i < handover->count ? handover->items[i].name : NULL;
 }
 
 /* Waits until systemd has processed all earlier notifications. They are processed in order, and for
@@ -161,43 +161,43 @@ static struct hm_addr end_socket(int fd)
     return addr;
 }
 
-void hm_socket_handover_drop(struct hm_socket_handover *kept, const char *name)
+void hm_socket_handover_drop(struct hm_socket_handover *handover, const char *name)
 {
     char state[HM_HANDOVER_NAME_MAX + 64];
     struct hm_addr addr = {0};
     size_t left = 0;
     /* A copy: `name` may point into an item that is removed here. */
     snprintf(state, sizeof state, "FDSTOREREMOVE=1\nFDNAME=%s", name);
-    for (size_t i = 0; kept && i < kept->count; i++) {
-        struct kept item = kept->items[i];
+    for (size_t i = 0; handover && i < handover->count; i++) {
+        struct saved_socket item = handover->items[i];
         if (strcmp(item.name, strrchr(state, '=') + 1) == 0) {
             addr = end_socket(item.fd);
         } else {
-            kept->items[left++] = item;
+            handover->items[left++] = item;
         }
     }
-    if (kept && left < kept->count) {
-        kept->count = left;
+    if (handover && left < handover->count) {
+        handover->count = left;
         (void)hm_notify(state);
         wait_for_manager();
         wait_until_free(&addr);
     }
 }
 
-void hm_socket_handover_begin(struct hm_socket_handover *kept)
+void hm_socket_handover_begin(struct hm_socket_handover *handover)
 {
-    for (size_t i = 0; kept && i < kept->count; i++) {
-        kept->items[i].wanted = false;
+    for (size_t i = 0; handover && i < handover->count; i++) {
+        handover->items[i].wanted = false;
     }
 }
 
-void hm_socket_handover_end(struct hm_socket_handover *kept)
+void hm_socket_handover_end(struct hm_socket_handover *handover)
 {
-    for (size_t i = 0; kept && i < kept->count;) {
-        if (kept->items[i].wanted) {
+    for (size_t i = 0; handover && i < handover->count;) {
+        if (handover->items[i].wanted) {
             i++;
         } else {
-            hm_socket_handover_drop(kept, kept->items[i].name);
+            hm_socket_handover_drop(handover, handover->items[i].name);
             i = 0;
         }
     }

@@ -136,12 +136,12 @@ static bool handle_preamble(struct hm_in_link *link)
                        hm_preamble_read(&keys[i], link->got.data, &cluster) != HM_OK)) {
     }
     link->federated = i >= 2;
-    bool good = answer_preamble(link, &keys[i]);
+    bool ok = answer_preamble(link, &keys[i]);
     hm_wipe(keys, sizeof keys);
     if (link->federated) {
         hm_cluster_room(link->fd);
     }
-    return good;
+    return ok;
 }
 
 /* Closes the longest-idle stream if there are too many authenticated streams, in total or from
@@ -211,14 +211,14 @@ static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
         return hm_id_is_none(&link->peer_key) ||
                hm_bytes_has_prefix(payload, (struct hm_bytes){link->peer.bytes, sizeof link->peer});
     }
-    bool good = hm_hello_read(link->handshake, payload, &link->seal, &link->peer_key) &&
-                !hm_transport_is_impostor(link->transport, link->handshake);
-    if (good) {
+    bool is_valid = hm_hello_read(link->handshake, payload, &link->seal, &link->peer_key) &&
+                    !hm_transport_is_impostor(link->transport, link->handshake);
+    if (is_valid) {
         memcpy(link->peer.bytes, payload.data, sizeof link->peer);
     }
     link->transport->signatures++;
     end_handshake(link);
-    return good;
+    return is_valid;
 }
 
 /* Decrypts one frame and delivers its payload. Returns false if the link must be closed. */
@@ -304,10 +304,10 @@ static bool handle_frames(struct hm_in_link *link)
 
 /* Reads at most so many bytes, and processes them. False when there is probably no more input,
  * because the buffer was not filled. Sets `*gone` when the link is to be closed. */
-static bool read_once(struct hm_in_link *link, size_t most, bool *gone)
+static bool read_once(struct hm_in_link *link, size_t max_bytes, bool *gone)
 {
     size_t before = link->got.size;
-    size_t room = link->stage == IN_PROVED ? most : UNPROVED_BYTES - before;
+    size_t room = link->stage == IN_PROVED ? max_bytes : UNPROVED_BYTES - before;
     uint8_t *into = hm_buf_extend(&link->got, room);
     ssize_t got = recv(link->fd, into, room, 0);
     link->got.size = before + (got > 0 ? (size_t)got : 0);
@@ -358,9 +358,9 @@ static void read_in_turn(struct hm_in_link *link, bool *gone)
         turn->waiting = link->number;
         turn->waiting_since = link->used;
     }
-    for (size_t most = FIRST_BYTES; goes_on; most = hm_min(2 * most, READ_BYTES)) {
+    for (size_t max_bytes = FIRST_BYTES; goes_on; max_bytes = hm_min(2 * max_bytes, READ_BYTES)) {
         uint64_t began_ns = uv_hrtime();
-        goes_on = read_once(link, most, gone);
+        goes_on = read_once(link, max_bytes, gone);
         *took_us = (uint16_t)hm_min(*took_us + (uv_hrtime() - began_ns) / 1000, TURN_US);
         goes_on &= *took_us < TURN_US;
     }

@@ -313,25 +313,25 @@ static bool seal_proof(struct hm_out_link *link, bool is_signed)
     struct hm_stream_seal first = link->seal;
     struct hm_handshake handshake;
     HM_LOCAL(hm_buf, proof);
-    bool good = true;
+    bool ok = true;
     link->key = (struct hm_id){{0}};
     hm_put_u64(&proof, transport->cluster);
     if (is_signed) {
         randombytes_buf(handshake.secret, sizeof handshake.secret);
-        good = hm_hello_make(&handshake, transport->own, &transport->self, link->ours, link->theirs,
-                             hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal, &link->key) &&
-               !hm_transport_is_impostor(transport, &handshake);
+        ok = hm_hello_make(&handshake, transport->own, &transport->self, link->ours, link->theirs,
+                           hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal, &link->key) &&
+             !hm_transport_is_impostor(transport, &handshake);
         hm_wipe(&handshake, sizeof handshake);
         transport->signatures += 2;
     }
     struct hm_bytes receiver;
-    good = good && (!has_queued(link) ||
-                    judge_receiver(link, peek_payload(link, &receiver)) != HM_UNSEALED);
-    if (good) {
+    ok = ok &&
+         (!has_queued(link) || judge_receiver(link, peek_payload(link, &receiver)) != HM_UNSEALED);
+    if (ok) {
         hm_stream_seal(is_signed ? &first : &link->seal, hm_buf_view(&proof), &link->wire);
     }
     hm_stream_seal_fini(&first);
-    return good;
+    return ok;
 }
 
 static void on_greeting(struct hm_out_link *link)
@@ -512,12 +512,12 @@ static void limit_queues(struct hm_transport *transport)
     for (;;) {
         struct hm_out_link *longest = NULL;
         size_t total = 0;
-        size_t most = 0;
+        size_t longest_size = 0;
         for (size_t i = 0; i < transport->out_count; i++) {
             size_t size = transport->out[i]->queue.size + transport->out[i]->wire.size;
             total += size;
-            longest = size > most ? transport->out[i] : longest;
-            most = hm_max(size, most);
+            longest = size > longest_size ? transport->out[i] : longest;
+            longest_size = hm_max(size, longest_size);
         }
         if (total <= QUEUES_BYTES_MAX) {
             return;

@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <unistd.h>
 
-static bool read_all(int fd, size_t most, struct hm_buf *out)
+static bool read_all(int fd, size_t max_bytes, struct hm_buf *out)
 {
     size_t before = out->size;
     ssize_t size = fd < 0 ? -1 : 1;
-    while (size > 0 && out->size - before <= most) {
+    while (size > 0 && out->size - before <= max_bytes) {
         uint8_t *into = hm_buf_extend(out, 4096);
         size = read(fd, into, 4096);
         out->size -= 4096 - (size_t)(size > 0 ? size : 0);
@@ -49,8 +49,8 @@ bool hm_text_read_proc(int pid, const char *file, struct hm_buf *out)
     return read_all(open_file(AT_FDCWD, path, 0), HM_TEXT_FILE_BYTES_MAX, out);
 }
 
-bool hm_text_read_large(const char *path, size_t most, struct hm_buf *out)
+bool hm_text_read_large(const char *path, size_t max_bytes, struct hm_buf *out)
 {
     int fd = open_file(AT_FDCWD, path, 0);
-    return fd >= 0 && fcntl(fd, F_SETFL, 0) == 0 && read_all(fd, most, out);
+    return fd >= 0 && fcntl(fd, F_SETFL, 0) == 0 && read_all(fd, max_bytes, out);
 }

@@ -117,9 +117,9 @@ static void on_due(void *user)
 }
 
 /* The smaller value, but at least 1. */
-static size_t at_most(size_t value, size_t most)
+static size_t cap_limit(size_t value, size_t max_value)
 {
-    return value < most ? value : most ? most : 1;
+    return value < max_value ? value : max_value ? max_value : 1;
 }
 
 static void set_limits(struct hm_transport_limits *limits)
@@ -140,9 +140,9 @@ static void set_limits(struct hm_transport_limits *limits)
     /* With a low descriptor limit, as in nginx, leave descriptors for other uses. */
     struct rlimit files;
     if (getrlimit(RLIMIT_NOFILE, &files) == 0 && files.rlim_cur != RLIM_INFINITY) {
-        size_t most = (size_t)files.rlim_cur;
-        limits->accepted_max = at_most(limits->accepted_max, most / 2);
-        limits->unproved_max = at_most(limits->unproved_max, most / 8);
+        size_t max_files = (size_t)files.rlim_cur;
+        limits->accepted_max = cap_limit(limits->accepted_max, max_files / 2);
+        limits->unproved_max = cap_limit(limits->unproved_max, max_files / 8);
     }
 }
 

@@ -9,10 +9,10 @@
 #define TRY_MS          400u /* interval between keepalives while no reply arrives */
 #define TRIES           3u
 #define SILENT_MS       5000u   /* initial backoff for an unresponsive member */
-#define SILENT_MOST_MS  600000u /* the backoff doubles up to this limit */
+#define SILENT_MAX_MS   600000u /* the backoff doubles up to this limit */
 #define ROUND_FIRST_MS  500u
-#define ROUND_MOST_MS   15000u
-#define REFUSED_MOST_MS 60000u
+#define ROUND_MAX_MS    15000u
+#define REFUSED_MAX_MS  60000u
 #define HOPS_MAX        4u
 #define WITHDRAW_MS     4000u
 #define ENVELOPE_BYTES  17u /* size of the envelope: the sender's id and an empty address */
@@ -66,7 +66,7 @@ static void mark_target(struct lite_lease *lease, hm_ms now, bool is_silent)
         struct lite_target *target = target_at(lease, i);
         if (hm_addr_equal(&target->addr, &lease->current)) {
             hm_ms longer = hm_max(2 * target->silent_ms, SILENT_MS);
-            target->silent_ms = is_silent ? hm_min(longer, SILENT_MOST_MS) : 0;
+            target->silent_ms = is_silent ? hm_min(longer, SILENT_MAX_MS) : 0;
             target->silent_until = now + target->silent_ms;
         }
     }
@@ -117,7 +117,7 @@ static hm_ms round_wait(const struct lite_lease *lease)
     size_t rounds = lease->failures / target_count(lease);
     HM_ASSERT(rounds > 0);
     hm_ms wait = (hm_ms)ROUND_FIRST_MS << (rounds < 6 ? rounds - 1 : 5);
-    wait = hm_min(wait, ROUND_MOST_MS);
+    wait = hm_min(wait, ROUND_MAX_MS);
     return hm_min(wait, lease->interval_ms);
 }
 
@@ -172,16 +172,16 @@ bool lite_lease_tick(struct lite_lease *lease, hm_ms now, struct hm_buf *payload
     if (now < lease->next_at) {
         return false;
     }
-    bool nobody = lease->holder_count + lease->join_count == 0;
-    if (nobody || (lease->waiting && lease->tries >= TRIES)) {
-        lease->kept = false;
+    bool has_no_targets = lease->holder_count + lease->join_count == 0;
+    if (has_no_targets || (lease->waiting && lease->tries >= TRIES)) {
+        lease->is_held = false;
         bool round = next_target(lease, now);
         *news = round ? LITE_SILENT : LITE_NOTHING;
         if (is_lost(lease, now)) {
             lease->answered_at = 0;
             *news = LITE_LOST;
         }
-        if (lease->next_at > now || nobody) {
+        if (lease->next_at > now || has_no_targets) {
             return false;
         }
     }
@@ -200,13 +200,13 @@ bool lite_lease_tick(struct lite_lease *lease, hm_ms now, struct hm_buf *payload
 
 /* ---- receiving ---- */
 
-static void record_lease_holders(struct lite_lease *lease, const struct hm_keepalive_reply *kept)
+static void record_lease_holders(struct lite_lease *lease, const struct hm_keepalive_reply *reply)
 {
     struct lite_target holders[LITE_HOLDERS_MAX];
     size_t count = 0;
-    for (uint32_t i = 0; i < kept->lease_holders_count && count < LITE_HOLDERS_MAX; i++) {
+    for (uint32_t i = 0; i < reply->lease_holders_count && count < LITE_HOLDERS_MAX; i++) {
         holders[count] =
-            find_target(lease->holders, lease->holder_count, &kept->lease_holders[i].addr);
+            find_target(lease->holders, lease->holder_count, &reply->lease_holders[i].addr);
         count += !hm_addr_is_none(&holders[count].addr) && holders[count].addr.port != 0;
     }
     if (count) {
@@ -225,13 +225,13 @@ static bool note_reason(struct lite_lease *lease, struct hm_bytes reason)
 }
 
 static enum lite_news handle_lease_granted(struct lite_lease *lease, hm_ms now,
-                                           const struct hm_keepalive_reply *kept, bool is_awaited)
+                                           const struct hm_keepalive_reply *reply, bool is_awaited)
 {
-    bool news = !lease->kept || (kept->committed && !lease->committed);
-    lease->kept = true;
-    lease->committed = kept->committed;
-    lease->cluster = kept->cluster;
-    lease->challenge = kept->challenge; /* proves continuity if this client's address changes */
+    bool news = !lease->is_held || (reply->committed && !lease->committed);
+    lease->is_held = true;
+    lease->committed = reply->committed;
+    lease->cluster = reply->cluster;
+    lease->challenge = reply->challenge; /* proves continuity if this client's address changes */
     lease->answered_at = now;
     lease->failures = 0;
     lease->refused_wait_ms = 0;
@@ -240,38 +240,39 @@ static enum lite_news handle_lease_granted(struct lite_lease *lease, hm_ms now,
     /* A further reply to the same call may be a replay, which must not postpone the keepalive. */
     hm_ms due = now + lease->interval_ms;
     lease->next_at = is_awaited ? due : hm_min(due, lease->next_at);
-    if (kept->reason.size && note_reason(lease, kept->reason)) {
+    if (reply->reason.size && note_reason(lease, reply->reason)) {
         return LITE_LIMITED;
     }
     return !news ? LITE_NOTHING : lease->committed ? LITE_COMMITTED : LITE_LEASED;
 }
 
 static enum lite_news handle_refusal(struct lite_lease *lease, hm_ms now,
-                                     const struct hm_keepalive_reply *kept)
+                                     const struct hm_keepalive_reply *reply)
 {
     hm_ms wait = lease->refused_wait_ms ? lease->refused_wait_ms * 2 : lease->interval_ms;
     /* This client's own lease from a former address may hold the name, so retry within one
      * lease. */
-    hm_ms most = kept->status == HM_NAME_TAKEN ? (hm_ms)lease->interval_ms * LEASE_INTERVALS
-                                               : REFUSED_MOST_MS;
-    lease->refused_wait_ms = hm_min(wait, most);
+    hm_ms max_delay_ms = reply->status == HM_NAME_TAKEN
+                             ? (hm_ms)lease->interval_ms * LEASE_INTERVALS
+                             : REFUSED_MAX_MS;
+    lease->refused_wait_ms = hm_min(wait, max_delay_ms);
     lease->next_at = now + lease->refused_wait_ms;
-    lease->kept = false;
-    if (kept->status == HM_BAD_ARGUMENT) {
+    lease->is_held = false;
+    if (reply->status == HM_BAD_ARGUMENT) {
         lease->version.seq = 2; /* a forged reply may have raised `seq` above the limit */
     }
-    if (kept->status == HM_WRONG_CLUSTER && (!lease->answered_at || is_lost(lease, now))) {
+    if (reply->status == HM_WRONG_CLUSTER && (!lease->answered_at || is_lost(lease, now))) {
         lease->cluster = 0; /* the old cluster is gone, for example after `control bootstrap` */
     }
-    struct hm_bytes reason = kept->reason.size
-                                 ? kept->reason
-                                 : hm_bytes_of_text(hm_status_text((enum hm_status)kept->status));
+    struct hm_bytes reason = reply->reason.size
+                                 ? reply->reason
+                                 : hm_bytes_of_text(hm_status_text((enum hm_status)reply->status));
     (void)note_reason(lease, reason);
-    if (kept->status == HM_NAME_TAKEN && !strstr(lease->reason, "--name")) {
+    if (reply->status == HM_NAME_TAKEN && !strstr(lease->reason, "--name")) {
         size_t size = strlen(lease->reason);
         snprintf(lease->reason + size, sizeof lease->reason - size,
                  "; if another device uses this name, choose a different --name");
-    } else if (kept->status == HM_DENIED) {
+    } else if (reply->status == HM_DENIED) {
         size_t size = strlen(lease->reason);
         struct hm_lite_key key =
             hm_lite_key_of((struct hm_bytes){lease->key.public_key, HM_PUBLIC_KEY_BYTES});
@@ -290,37 +291,37 @@ static void raise_version(struct lite_lease *lease, const struct hm_version *rep
 }
 
 static enum lite_news handle_reply(struct lite_lease *lease, hm_ms now,
-                                   const struct hm_keepalive_reply *kept)
+                                   const struct hm_keepalive_reply *reply)
 {
-    bool answer = lease->waiting && kept->call == lease->call;
-    bool gone = hm_version_is_end(&kept->version);
-    if (kept->call != lease->call) {
+    bool answer = lease->waiting && reply->call == lease->call;
+    bool gone = hm_version_is_end(&reply->version);
+    if (reply->call != lease->call) {
         return LITE_NOTHING; /* the reply belongs to an earlier call */
     }
     /* The cluster has nothing left that this client can withdraw. */
-    if (lease->withdrawing && (kept->status == HM_NAME_TAKEN ||
-                               (gone && (kept->status == HM_OK || kept->status == HM_STALE)))) {
+    if (lease->withdrawing && (reply->status == HM_NAME_TAKEN ||
+                               (gone && (reply->status == HM_OK || reply->status == HM_STALE)))) {
         lease->next_at = lease->give_up_at = HM_NEVER;
         /* This client's own lease from a former address may still hold the name. */
-        bool may_last = kept->status == HM_NAME_TAKEN && lease->committed && lease->answered_at &&
+        bool may_last = reply->status == HM_NAME_TAKEN && lease->committed && lease->answered_at &&
                         !is_lost(lease, now);
         return may_last ? LITE_ABANDONED : LITE_WITHDRAWN;
     }
     lease->waiting = false;
     lease->tries = 0;
     mark_target(lease, now, false);
-    record_lease_holders(lease, kept);
-    switch (kept->status) {
+    record_lease_holders(lease, reply);
+    switch (reply->status) {
     case HM_OK:
         lease->hops = 0;
-        return lease->withdrawing ? LITE_NOTHING : handle_lease_granted(lease, now, kept, answer);
+        return lease->withdrawing ? LITE_NOTHING : handle_lease_granted(lease, now, reply, answer);
     case HM_STALE:
-        raise_version(lease, &kept->version);
+        raise_version(lease, &reply->version);
         lease->next_at = now;
         return LITE_NOTHING;
     case HM_REPLAYED:
-        if (lease->challenge != kept->challenge) {
-            lease->challenge = kept->challenge;
+        if (lease->challenge != reply->challenge) {
+            lease->challenge = reply->challenge;
             lease->next_at = now;
             return LITE_NOTHING;
         }
@@ -336,7 +337,7 @@ static enum lite_news handle_reply(struct lite_lease *lease, hm_ms now,
     case HM_FULL:
         return next_target(lease, now) ? LITE_SILENT : LITE_NOTHING;
     default:
-        return handle_refusal(lease, now, kept);
+        return handle_refusal(lease, now, reply);
     }
 }
 

@@ -46,7 +46,7 @@ struct lite_lease {
     struct lite_target holders[LITE_HOLDERS_MAX];
     size_t holder_count;
     struct hm_addr current; /* the member that was contacted last */
-    bool kept;              /* `current` holds the lease */
+    bool is_held;           /* `current` holds the lease */
     bool committed;
     bool withdrawing;
     uint64_t call;

@@ -41,10 +41,10 @@ void lite_lookup_init(void)
     (void)setenv("RES_OPTIONS", "timeout:2 attempts:2", 0);
 }
 
-static size_t add_address(struct hm_addr *out, size_t count, size_t most,
+static size_t add_address(struct hm_addr *out, size_t count, size_t capacity,
                           const struct hm_addr *addr)
 {
-    if (count < most && !HM_FIND(out, count, one, hm_addr_equal(one, addr))) {
+    if (count < capacity && !HM_FIND(out, count, one, hm_addr_equal(one, addr))) {
         out[count++] = *addr;
     }
     return count;
@@ -57,7 +57,8 @@ static bool read_resolved(const struct addrinfo *found, uint16_t port, struct hm
     return out->family != 0;
 }
 
-size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr *out, size_t most)
+size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr *out,
+                    size_t capacity)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
     size_t found_count = 0;
@@ -65,7 +66,7 @@ size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr
         struct addrinfo *found = NULL;
         struct hm_addr addr;
         if (target->host[0] == '\0') {
-            found_count = add_address(out, found_count, most, &target->literal);
+            found_count = add_address(out, found_count, capacity, &target->literal);
             continue;
         }
         int failed = getaddrinfo(target->host, NULL, &hints, &found);
@@ -78,9 +79,9 @@ size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr
                 if (hm_route_means_self(target->host, &addr) &&
                     hm_route_default_source(addr.family, &own)) {
                     own.port = addr.port;
-                    found_count = add_address(out, found_count, most, &own);
+                    found_count = add_address(out, found_count, capacity, &own);
                 }
-                found_count = add_address(out, found_count, most, &addr);
+                found_count = add_address(out, found_count, capacity, &addr);
             }
         }
         if (!failed) {

@@ -174,7 +174,7 @@ static void collect_lookup(struct lite *lite)
 {
     if (lite->lookup.has_thread && pthread_tryjoin_np(lite->lookup.thread, NULL) == 0) {
         lite->lookup.has_thread = false;
-        if (!lite->lease.kept && !lite->lease.withdrawing) {
+        if (!lite->lease.is_held && !lite->lease.withdrawing) {
             apply_lookup(lite);
         }
     }

@@ -76,8 +76,8 @@ static void put_start(struct hm_backup_writer *writer, const struct hm_backup_he
 
 static void begin_next_log(struct hm_backup_writer *writer, struct hm_buf *out)
 {
-    writer->is_whole = writer->log_count == writer->head.logs_count;
-    if (writer->is_whole) {
+    writer->is_complete = writer->log_count == writer->head.logs_count;
+    if (writer->is_complete) {
         put_block(writer, &HM_MSG(backup_end, .logs = writer->log_count, .bytes = writer->bytes),
                   out);
     } else {

@@ -31,7 +31,7 @@ HM_MUST_USE bool hm_backup_is_next(const struct hm_backup_query *query, uint64_t
 /* Assembles a backup file from pieces. To initialize, zero the struct and set `next.local`. */
 struct hm_backup_writer {
     struct hm_backup_query next;          /* the next query to send to the node */
-    bool is_whole;                        /* the file is complete */
+    bool is_complete;                     /* the file is complete */
     struct hm_backup_head head;           /* set by the first piece; head.logs points to `logs` */
     struct hm_log_name logs[HM_LOGS_MAX]; /* head.logs_count entries */
     uint32_t log_count;                   /* number of logs started */

@@ -25,14 +25,15 @@ static void add_entries(struct hm_idle_log *idle, const struct hm_log_append *ap
     idle->bytes += bytes.size;
 }
 
-void hm_idle_add_message(struct hm_idle_log *idle, const struct hm_message *message, bool whole)
+void hm_idle_add_message(struct hm_idle_log *idle, const struct hm_message *message,
+                         bool with_snapshot)
 {
     if (message->kind == HM_MSG_log_hard_state) {
         idle->hard_state = message->log_hard_state;
     } else if (message->kind == HM_MSG_log_snapshot) {
         idle->snapshot_index = message->log_snapshot.last_index;
         hm_bytes_free(idle->snapshot);
-        idle->snapshot = whole ? encode_message(message) : (struct hm_bytes){0};
+        idle->snapshot = with_snapshot ? encode_message(message) : (struct hm_bytes){0};
     } else if (message->kind == HM_MSG_log_append) {
         add_entries(idle, &message->log_append);
     }

@@ -16,9 +16,10 @@ struct hm_idle_log {
 };
 
 void hm_idle_fini(const struct hm_idle_log *idle);
-/* Adds the next message from hm_journal_recover or hm_raft_hand_on. If `whole`, also retains the
- * content of a snapshot, so that the log can be reopened. */
-void hm_idle_add_message(struct hm_idle_log *idle, const struct hm_message *message, bool whole);
+/* Adds the next message from hm_journal_recover or hm_raft_hand_on. If `with_snapshot`, also
+ * retains the content of a snapshot, so that the log can be reopened. */
+void hm_idle_add_message(struct hm_idle_log *idle, const struct hm_message *message,
+                         bool with_snapshot);
 /* Restores the log into a new Raft engine. Returns HM_DAMAGED if the messages are inconsistent;
  * `raft` can then only be freed. */
 HM_MUST_USE enum hm_status hm_idle_restore(const struct hm_idle_log *idle, struct hm_raft *raft);

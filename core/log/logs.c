@@ -506,16 +506,16 @@ static void report_durable(struct hm_logs *logs, hm_ms now, uint64_t number)
 
 /* Returns the journal size that triggers compaction, allowing for the retained entries of all
  * logs. */
-static uint64_t journal_bytes_most(const struct hm_logs *logs)
+static uint64_t journal_size_limit(const struct hm_logs *logs)
 {
     uint64_t bytes = HM_LOGS_JOURNAL_BYTES;
     if (logs->config.segment_bytes) {
         bytes = HM_LOGS_JOURNAL_BYTES / HM_JOURNAL_SEGMENT_BYTES * logs->config.segment_bytes;
     }
     for (size_t i = 0; i < logs->count; i++) {
-        const struct hm_retained_entries *kept =
-            &hm_participant_replica(logs->items[i].participant)->kept;
-        bytes += 2 * (kept->bytes + hm_retained_count(kept) * ENTRY_OVERHEAD_BYTES);
+        const struct hm_retained_entries *retained =
+            &hm_participant_replica(logs->items[i].participant)->retained;
+        bytes += 2 * (retained->bytes + hm_retained_count(retained) * ENTRY_OVERHEAD_BYTES);
     }
     return bytes + 2 * HM_SUM(logs->idle, logs->idle_count, idle, idle->bytes);
 }
@@ -525,7 +525,7 @@ static uint64_t journal_bytes_most(const struct hm_logs *logs)
 static void let_go(struct hm_logs *logs)
 {
     uint32_t log;
-    if (hm_journal_bytes(logs->journal) <= journal_bytes_most(logs) ||
+    if (hm_journal_bytes(logs->journal) <= journal_size_limit(logs) ||
         !hm_journal_is_held(logs->journal, &log)) {
         return;
     }

@@ -102,7 +102,7 @@ struct hm_participant *hm_participant_new(const struct hm_participant_config *co
     participant->forget_every =
         config->raft.trailing_entries ? config->raft.trailing_entries / 8 + 1 : FORGET_EVERY;
     hm_replica_look_up(&participant->replica, body_of, participant->raft);
-    hm_retained_limit(&participant->replica.kept, config->keep);
+    hm_retained_limit(&participant->replica.retained, config->keep);
     return participant;
 }
 
@@ -292,7 +292,7 @@ enum hm_status hm_participant_read(struct hm_participant *participant, hm_ms now
 
 void hm_participant_keep(struct hm_participant *participant, struct hm_keep keep)
 {
-    hm_retained_limit(&participant->replica.kept, keep);
+    hm_retained_limit(&participant->replica.retained, keep);
 }
 
 enum hm_status hm_participant_recover(struct hm_participant *participant, hm_ms now,
@@ -366,7 +366,7 @@ enum hm_status hm_participant_compact(struct hm_participant *participant)
     if (status != HM_OK) {
         return status;
     }
-    hm_retained_pack(&participant->replica.kept, UINT64_MAX);
+    hm_retained_pack(&participant->replica.retained, UINT64_MAX);
     status = write_now(participant, &writing);
     if (status == HM_OK) {
         status = compact_log(participant, &writing);
@@ -396,17 +396,18 @@ enum hm_status hm_participant_snapshot(struct hm_participant *participant, struc
 static void use_lights(struct hm_participant *participant)
 {
     uint64_t oldest = hm_replica_oldest(&participant->replica);
-    size_t good = participant->light_count;
-    while (good > 0 && participant->lights[good - 1].index >= oldest) {
-        good--;
+    size_t usable_count = participant->light_count;
+    while (usable_count > 0 && participant->lights[usable_count - 1].index >= oldest) {
+        usable_count--;
     }
-    if (good == 0) {
+    if (usable_count == 0) {
         return;
     }
     enum hm_status status =
-        hm_raft_compact(participant->raft, &participant->lights[good - 1].snapshot);
+        hm_raft_compact(participant->raft, &participant->lights[usable_count - 1].snapshot);
     /* If the Raft log is not durable that far yet, keep the snapshot for the next attempt. */
-    drop_lights(participant, status == HM_NOT_READY || status == HM_IO ? good - 1 : good);
+    drop_lights(participant,
+                status == HM_NOT_READY || status == HM_IO ? usable_count - 1 : usable_count);
 }
 
 static void add_light(struct hm_participant *participant, struct writing *writing)
@@ -474,7 +475,7 @@ void hm_participant_let_go(struct hm_participant *participant)
 {
     if (participant->purpose == FOR_NOTHING &&
         hm_raft_may_compact(participant->raft, participant->applied) == HM_OK) {
-        hm_retained_pack(&participant->replica.kept, UINT64_MAX);
+        hm_retained_pack(&participant->replica.retained, UINT64_MAX);
         begin_writing(participant, TO_COMPACT);
     }
 }
@@ -522,7 +523,7 @@ static void apply_request(struct hm_participant *participant, uint64_t index,
     if (added) {
         participant->work += sessions->count - (size_t)(added - sessions->items);
     } else if (was_known && participant->replica.index == before) {
-        participant->work += hm_retained_count(&participant->replica.kept) / 4;
+        participant->work += hm_retained_count(&participant->replica.retained) / 4;
     }
     if (participant->pending_count &&
         participant->pending[participant->pending_first].index == index) {
@@ -541,7 +542,7 @@ static void forget_entries(struct hm_participant *participant)
         bool serves = participant->purpose == TO_SERVE;
         uint64_t index = hm_raft_unneeded(participant->raft, serves ? participant->writing.applied
                                                                     : participant->applied);
-        hm_retained_pack(&participant->replica.kept, index);
+        hm_retained_pack(&participant->replica.retained, index);
         hm_raft_forget(participant->raft, index);
     }
 }
@@ -551,8 +552,8 @@ static void check_participant(const struct hm_participant *participant)
 {
     const struct hm_replica *replica = &participant->replica;
     HM_ASSERT(participant->applied <= hm_raft_commit(participant->raft));
-    HM_ASSERT(replica->kept.last == replica->index);
-    HM_ASSERT(hm_retained_count(&replica->kept) <= replica->index);
+    HM_ASSERT(replica->retained.last == replica->index);
+    HM_ASSERT(hm_retained_count(&replica->retained) <= replica->index);
     /* A request leaves the queue when its entry is applied. */
     HM_ASSERT(participant->pending_count == 0 ||
               participant->pending[participant->pending_first].index > participant->applied);

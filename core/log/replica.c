@@ -12,14 +12,14 @@ void hm_replica_init(struct hm_replica *replica, const struct hm_machine *machin
 
 void hm_replica_look_up(struct hm_replica *replica, hm_retained_body *body, void *context)
 {
-    replica->kept.body = body;
-    replica->kept.context = context;
+    replica->retained.body = body;
+    replica->retained.context = context;
 }
 
 void hm_replica_fini(struct hm_replica *replica)
 {
     hm_sessions_fini(&replica->sessions);
-    hm_retained_entries_fini(&replica->kept);
+    hm_retained_entries_fini(&replica->retained);
 }
 
 /* Builds the response to a duplicate request from the session table and the retained entries. */
@@ -32,7 +32,7 @@ static void replay_response(struct hm_replica *replica, const struct hm_log_entr
         out->status = (enum hm_status)session->last_status;
         out->index = session->last_index;
     } else {
-        out->index = hm_retained_written(&replica->kept, &entry->session, entry->seq);
+        out->index = hm_retained_written(&replica->retained, &entry->session, entry->seq);
     }
     if (replica->machine->repeat) {
         again.was_rejected = hm_sessions_refused(&replica->sessions, &entry->session, entry->seq);
@@ -105,7 +105,7 @@ void hm_replica_apply(struct hm_replica *replica, const struct hm_log_request *r
     if (replica->machine->apply) {
         replica->machine->apply(replica->context, &entry, out);
     }
-    hm_retained_add(&replica->kept, &entry, raft_index);
+    hm_retained_add(&replica->retained, &entry, raft_index);
     if (entry.seq) {
         hm_sessions_answered(&replica->sessions, &entry.session, entry.seq, out);
     }
@@ -113,22 +113,22 @@ void hm_replica_apply(struct hm_replica *replica, const struct hm_log_request *r
 
 uint64_t hm_replica_oldest(const struct hm_replica *replica)
 {
-    return replica->index + 1 - hm_retained_count(&replica->kept);
+    return replica->index + 1 - hm_retained_count(&replica->retained);
 }
 
 void hm_replica_describe(const struct hm_replica *replica, bool with_retained, struct hm_buf *out)
 {
-    const struct hm_retained_entries *kept = &replica->kept;
-    size_t count = with_retained ? hm_retained_count(kept) : 0;
+    const struct hm_retained_entries *retained = &replica->retained;
+    size_t count = with_retained ? hm_retained_count(retained) : 0;
     HM_AUTO_FREE struct hm_log_item *items = hm_resize(NULL, count, sizeof *items);
     for (size_t i = 0; i < count; i++) {
-        bool found = hm_retained_find(kept, hm_replica_oldest(replica) + i, &items[i]);
+        bool found = hm_retained_find(retained, hm_replica_oldest(replica) + i, &items[i]);
         HM_ASSERT(found);
     }
     struct hm_message message =
         HM_MSG(log_state, .index = replica->index, .time_ms = replica->time_ms,
-               .keep_entries = kept->keep.entries, .keep_bytes = kept->keep.bytes, .items = items,
-               .items_count = (uint32_t)count, .sessions = replica->sessions.items,
+               .keep_entries = retained->keep.entries, .keep_bytes = retained->keep.bytes,
+               .items = items, .items_count = (uint32_t)count, .sessions = replica->sessions.items,
                .sessions_count = (uint32_t)replica->sessions.count);
     hm_message_encode(out, &message);
 }
@@ -149,16 +149,17 @@ enum hm_status hm_replica_install(struct hm_replica *replica, struct hm_bytes sn
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     struct hm_sessions sessions = {0};
-    struct hm_retained_entries kept = {.body = replica->kept.body,
-                                       .context = replica->kept.context};
+    struct hm_retained_entries retained = {.body = replica->retained.body,
+                                           .context = replica->retained.context};
     const struct hm_log_state *state = &message.log_state;
     enum hm_status status = hm_message_decode_only(snapshot, HM_MSG_log_state, &arena, &message);
     if (status == HM_OK) {
         status = hm_sessions_load(&sessions, state->sessions, state->sessions_count);
     }
     if (status == HM_OK) {
-        status = hm_retained_load(&kept, (struct hm_keep){state->keep_entries, state->keep_bytes},
-                                  state->items, state->items_count, state->index);
+        status =
+            hm_retained_load(&retained, (struct hm_keep){state->keep_entries, state->keep_bytes},
+                             state->items, state->items_count, state->index);
     }
     if (status == HM_OK && replica->machine->install) {
         status = replica->machine->install(replica->context, state->machine);
@@ -166,12 +167,12 @@ enum hm_status hm_replica_install(struct hm_replica *replica, struct hm_bytes sn
     if (status == HM_OK) {
         hm_replica_fini(replica);
         replica->sessions = sessions;
-        replica->kept = kept;
+        replica->retained = retained;
         replica->index = state->index;
         replica->time_ms = state->time_ms;
     } else {
         hm_sessions_fini(&sessions);
-        hm_retained_entries_fini(&kept);
+        hm_retained_entries_fini(&retained);
     }
     return status;
 }

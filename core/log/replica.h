@@ -11,7 +11,7 @@ struct hm_replica {
     uint64_t index;   /* index of the last entry */
     uint64_t time_ms; /* log time */
     struct hm_sessions sessions;
-    struct hm_retained_entries kept;
+    struct hm_retained_entries retained;
 };
 
 void hm_replica_init(struct hm_replica *replica, const struct hm_machine *machine, void *context);

@@ -5,75 +5,76 @@
 
 #include <string.h>
 
-static void drop_oldest(struct hm_retained_entries *kept)
+static void drop_oldest(struct hm_retained_entries *retained)
 {
-    if (kept->packed.items) {
-        kept->bytes -= hm_packed_drop_oldest(&kept->packed);
+    if (retained->packed.items) {
+        retained->bytes -= hm_packed_drop_oldest(&retained->packed);
     } else {
-        kept->bytes -= kept->places[kept->location_first++].bytes;
-        kept->place_count--;
+        retained->bytes -= retained->places[retained->location_first++].bytes;
+        retained->place_count--;
     }
 }
 
-static void trim_entries(struct hm_retained_entries *kept)
+static void trim_entries(struct hm_retained_entries *retained)
 {
-    size_t count = hm_retained_count(kept);
-    while (count > kept->keep.entries || (count > 1 && kept->bytes > kept->keep.bytes)) {
-        drop_oldest(kept);
+    size_t count = hm_retained_count(retained);
+    while (count > retained->keep.entries ||
+           (count > 1 && retained->bytes > retained->keep.bytes)) {
+        drop_oldest(retained);
         count--;
     }
-    HM_ASSERT(count == hm_retained_count(kept) && (count > 0 || kept->bytes == 0));
+    HM_ASSERT(count == hm_retained_count(retained) && (count > 0 || retained->bytes == 0));
 }
 
-void hm_retained_limit(struct hm_retained_entries *kept, struct hm_keep keep)
+void hm_retained_limit(struct hm_retained_entries *retained, struct hm_keep keep)
 {
-    kept->keep.entries = hm_min(keep.entries, HM_KEEP_ENTRIES_MAX);
-    kept->keep.bytes = hm_min(keep.bytes, HM_KEEP_BYTES_MAX);
-    trim_entries(kept);
+    retained->keep.entries = hm_min(keep.entries, HM_KEEP_ENTRIES_MAX);
+    retained->keep.bytes = hm_min(keep.bytes, HM_KEEP_BYTES_MAX);
+    trim_entries(retained);
 }
 
-static void move_locations(struct hm_retained_entries *kept)
+static void move_locations(struct hm_retained_entries *retained)
 {
-    memmove(kept->places, kept->places + kept->location_first,
-            kept->place_count * sizeof *kept->places);
-    kept->location_first = 0;
+    memmove(retained->places, retained->places + retained->location_first,
+            retained->place_count * sizeof *retained->places);
+    retained->location_first = 0;
 }
 
-void hm_retained_add(struct hm_retained_entries *kept, const struct hm_log_entry *entry,
+void hm_retained_add(struct hm_retained_entries *retained, const struct hm_log_entry *entry,
                      uint64_t raft_index)
 {
-    HM_ASSERT(entry->index == kept->last + 1);
-    kept->last = entry->index;
-    if (kept->keep.entries == 0) {
+    HM_ASSERT(entry->index == retained->last + 1);
+    retained->last = entry->index;
+    if (retained->keep.entries == 0) {
         return;
     }
-    kept->bytes += entry->request.size;
-    if (kept->body) {
-        HM_ENQUEUE(kept->places, kept->location_first, kept->place_count) =
+    retained->bytes += entry->request.size;
+    if (retained->body) {
+        HM_ENQUEUE(retained->places, retained->location_first, retained->place_count) =
             (struct hm_retained_in_raft){raft_index, entry->time_ms, (uint32_t)entry->request.size,
                                          hm_packed_mark(&entry->session, entry->seq)};
     } else {
-        hm_packed_add(&kept->packed, &(struct hm_log_item){.index = entry->index,
-                                                           .time_ms = entry->time_ms,
-                                                           .session = entry->session,
-                                                           .seq = entry->seq,
-                                                           .data = entry->request});
+        hm_packed_add(&retained->packed, &(struct hm_log_item){.index = entry->index,
+                                                               .time_ms = entry->time_ms,
+                                                               .session = entry->session,
+                                                               .seq = entry->seq,
+                                                               .data = entry->request});
     }
-    trim_entries(kept);
+    trim_entries(retained);
 }
 
-size_t hm_retained_count(const struct hm_retained_entries *kept)
+size_t hm_retained_count(const struct hm_retained_entries *retained)
 {
-    return kept->packed.items + kept->place_count;
+    return retained->packed.items + retained->place_count;
 }
 
-static bool look_up(const struct hm_retained_entries *kept, uint64_t index,
+static bool look_up(const struct hm_retained_entries *retained, uint64_t index,
                     const struct hm_retained_in_raft *place, struct hm_log_item *out)
 {
     struct hm_arena arena = {0};
     struct hm_bytes body;
     struct hm_message message;
-    bool is_found = kept->body(kept->context, place->raft_index, &body) &&
+    bool is_found = retained->body(retained->context, place->raft_index, &body) &&
                     hm_message_decode_only(body, HM_MSG_log_request, &arena, &message) == HM_OK;
     hm_arena_fini(&arena); /* the decoded fields point into `body`, not into the arena */
     if (!is_found) {
@@ -87,56 +88,58 @@ static bool look_up(const struct hm_retained_entries *kept, uint64_t index,
     return true;
 }
 
-bool hm_retained_find(const struct hm_retained_entries *kept, uint64_t index,
+bool hm_retained_find(const struct hm_retained_entries *retained, uint64_t index,
                       struct hm_log_item *out)
 {
-    uint64_t oldest = kept->last + 1 - hm_retained_count(kept);
-    if (index < oldest || index > kept->last) {
+    uint64_t oldest = retained->last + 1 - hm_retained_count(retained);
+    if (index < oldest || index > retained->last) {
         return false;
     }
     size_t at = (size_t)(index - oldest);
-    if (at >= kept->packed.items) {
-        at += kept->location_first - kept->packed.items;
-        return look_up(kept, index, &kept->places[at], out);
+    if (at >= retained->packed.items) {
+        at += retained->location_first - retained->packed.items;
+        return look_up(retained, index, &retained->places[at], out);
     }
-    hm_packed_find(&kept->packed, index, out);
+    hm_packed_find(&retained->packed, index, out);
     return true;
 }
 
-uint64_t hm_retained_written(const struct hm_retained_entries *kept, const struct hm_id *session,
-                             uint64_t seq)
+uint64_t hm_retained_written(const struct hm_retained_entries *retained,
+                             const struct hm_id *session, uint64_t seq)
 {
     struct hm_log_item item;
-    uint64_t index = kept->last;
+    uint64_t index = retained->last;
     uint32_t mark = hm_packed_mark(session, seq);
-    for (size_t left = kept->place_count; left > 0; left--, index--) {
-        if (kept->places[kept->location_first + left - 1].mark == mark &&
-            hm_retained_find(kept, index, &item) && item.seq == seq &&
+    for (size_t left = retained->place_count; left > 0; left--, index--) {
+        if (retained->places[retained->location_first + left - 1].mark == mark &&
+            hm_retained_find(retained, index, &item) && item.seq == seq &&
             hm_id_equal(&item.session, session)) {
             return index;
         }
     }
-    return hm_packed_written(&kept->packed, session, seq);
+    return hm_packed_written(&retained->packed, session, seq);
 }
 
-void hm_retained_pack(struct hm_retained_entries *kept, uint64_t raft_index)
+void hm_retained_pack(struct hm_retained_entries *retained, uint64_t raft_index)
 {
     struct hm_log_item item;
-    uint64_t index = kept->last + 1 - kept->place_count;
-    while (kept->place_count && kept->places[kept->location_first].raft_index <= raft_index &&
-           hm_retained_find(kept, index, &item)) {
-        hm_packed_add(&kept->packed, &item);
-        kept->location_first++;
-        kept->place_count--;
+    uint64_t index = retained->last + 1 - retained->place_count;
+    while (retained->place_count &&
+           retained->places[retained->location_first].raft_index <= raft_index &&
+           hm_retained_find(retained, index, &item)) {
+        hm_packed_add(&retained->packed, &item);
+        retained->location_first++;
+        retained->place_count--;
         index++;
     }
-    if (kept->location_first > kept->place_count) {
-        move_locations(kept);
-        kept->places = hm_shrink(kept->places, kept->place_count, sizeof *kept->places);
+    if (retained->location_first > retained->place_count) {
+        move_locations(retained);
+        retained->places =
+            hm_shrink(retained->places, retained->place_count, sizeof *retained->places);
     }
 }
 
-enum hm_status hm_retained_load(struct hm_retained_entries *kept, struct hm_keep keep,
+enum hm_status hm_retained_load(struct hm_retained_entries *retained, struct hm_keep keep,
                                 const struct hm_log_item *items, size_t count, uint64_t last)
 {
     for (size_t i = 0; i < count; i++) {
@@ -145,20 +148,20 @@ enum hm_status hm_retained_load(struct hm_retained_entries *kept, struct hm_keep
         }
     }
     struct hm_retained_entries loaded = {
-        .body = kept->body, .context = kept->context, .last = last};
-    hm_retained_entries_fini(kept);
+        .body = retained->body, .context = retained->context, .last = last};
+    hm_retained_entries_fini(retained);
     for (size_t i = 0; i < count; i++) {
         loaded.bytes += items[i].data.size;
         hm_packed_add(&loaded.packed, &items[i]);
     }
-    *kept = loaded;
-    hm_retained_limit(kept, keep);
+    *retained = loaded;
+    hm_retained_limit(retained, keep);
     return HM_OK;
 }
 
-void hm_retained_entries_fini(struct hm_retained_entries *kept)
+void hm_retained_entries_fini(struct hm_retained_entries *retained)
 {
-    hm_packed_fini(&kept->packed);
-    hm_free(kept->places);
-    *kept = (struct hm_retained_entries){0};
+    hm_packed_fini(&retained->packed);
+    hm_free(retained->places);
+    *retained = (struct hm_retained_entries){0};
 }

@@ -46,22 +46,22 @@ struct hm_retained_entries {
 };
 
 /* Changes the limits, and immediately drops the oldest entries that exceed them. */
-void hm_retained_limit(struct hm_retained_entries *kept, struct hm_keep keep);
+void hm_retained_limit(struct hm_retained_entries *retained, struct hm_keep keep);
 /* Appends the next entry. `raft_index` is the index at which `body` finds the entry. */
-void hm_retained_add(struct hm_retained_entries *kept, const struct hm_log_entry *entry,
+void hm_retained_add(struct hm_retained_entries *retained, const struct hm_log_entry *entry,
                      uint64_t raft_index);
-size_t hm_retained_count(const struct hm_retained_entries *kept);
+size_t hm_retained_count(const struct hm_retained_entries *retained);
 /* Gets an entry, whose data is valid until the next change. Returns false if it is not retained. */
-bool hm_retained_find(const struct hm_retained_entries *kept, uint64_t index,
+bool hm_retained_find(const struct hm_retained_entries *retained, uint64_t index,
                       struct hm_log_item *out);
 /* Returns the index of the newest retained entry with this session and seq, or 0. */
-uint64_t hm_retained_written(const struct hm_retained_entries *kept, const struct hm_id *session,
-                             uint64_t seq);
+uint64_t hm_retained_written(const struct hm_retained_entries *retained,
+                             const struct hm_id *session, uint64_t seq);
 /* Copies the entries up to `raft_index` out of the Raft log. Call before Raft drops them. */
-void hm_retained_pack(struct hm_retained_entries *kept, uint64_t raft_index);
+void hm_retained_pack(struct hm_retained_entries *retained, uint64_t raft_index);
 /* Replaces the retained entries. Returns HM_BAD_BYTES, and changes nothing, if the indexes have
  * gaps or do not end at `last`. */
-HM_MUST_USE enum hm_status hm_retained_load(struct hm_retained_entries *kept, struct hm_keep keep,
-                                            const struct hm_log_item *items, size_t count,
-                                            uint64_t last);
-void hm_retained_entries_fini(struct hm_retained_entries *kept);
+HM_MUST_USE enum hm_status hm_retained_load(struct hm_retained_entries *retained,
+                                            struct hm_keep keep, const struct hm_log_item *items,
+                                            size_t count, uint64_t last);
+void hm_retained_entries_fini(struct hm_retained_entries *retained);

@@ -36,10 +36,10 @@ enum hm_made_file hm_made_file_compare(struct hm_bytes existing, struct hm_bytes
 {
     struct hm_bytes first;
     uint32_t sum;
-    struct hm_bytes whole = existing;
+    struct hm_bytes full_content = existing;
     (void)hm_text_line(&sealed, &first);
     bool marked = hm_text_line(&existing, &first) && read_sum(first, &sum);
-    if (hm_bytes_equal(marked ? existing : whole, sealed)) {
+    if (hm_bytes_equal(marked ? existing : full_content, sealed)) {
         return HM_MADE_SAME;
     }
     return marked && hm_crc32c(0, existing) == sum ? HM_MADE_STALE : HM_MADE_EDITED;
@@ -110,14 +110,14 @@ enum hm_status hm_file_write(const char *path, struct hm_bytes text,
     char fresh[PATH_MAX];
     const char *slash = strrchr(path, '/');
     snprintf(fresh, sizeof fresh, "%.*s/.%s.new", (int)(slash - path), path, slash + 1);
-    bool good = make_parents(fresh) && (unlink(fresh) == 0 || errno == ENOENT) &&
-                fill_file(fresh, text, owner) &&
-                (replaces ? rename(fresh, path) : link(fresh, path)) == 0;
+    bool ok = make_parents(fresh) && (unlink(fresh) == 0 || errno == ENOENT) &&
+              fill_file(fresh, text, owner) &&
+              (replaces ? rename(fresh, path) : link(fresh, path)) == 0;
     int why = errno;
-    if (!good || !replaces) {
+    if (!ok || !replaces) {
         unlink(fresh);
     }
-    if (good) {
+    if (ok) {
         (void)hm_file_sync_name(path);
         return HM_OK;
     }

@@ -51,15 +51,15 @@ enum hm_status hm_http_probe_status(const struct hm_addr *server, const char *ho
                                     const char *path, uint32_t timeout_ms,
                                     struct hm_http_reply *out)
 {
-    struct timeval most = {.tv_sec = timeout_ms / 1000, .tv_usec = timeout_ms % 1000 * 1000};
+    struct timeval timeout = {.tv_sec = timeout_ms / 1000, .tv_usec = timeout_ms % 1000 * 1000};
     struct sockaddr_storage to;
     socklen_t size = hm_socket_address(server, 0, &to);
     HM_AUTO_CLOSE int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return HM_UNREACHABLE;
     }
-    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &most, sizeof most);
-    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &most, sizeof most);
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout);
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
     if (connect(fd, (const struct sockaddr *)&to, size) != 0) {
         return errno == EINPROGRESS ? HM_TIMEOUT : HM_UNREACHABLE;
     }

@@ -81,17 +81,17 @@ static char **make_environment(void)
 {
     static char english[] = "LC_ALL=C";
     size_t count = 0;
-    size_t kept = 0;
+    size_t retained_count = 0;
     while (environ && environ[count]) { /* `environ` is NULL after clearenv() */
         count++;
     }
     char **own = hm_alloc(count + 2, sizeof *own);
     for (size_t i = 0; i < count; i++) {
         if (strncmp(environ[i], "LC_ALL=", 7) != 0) {
-            own[kept++] = environ[i];
+            own[retained_count++] = environ[i];
         }
     }
-    own[kept] = english;
+    own[retained_count] = english;
     return own;
 }
 

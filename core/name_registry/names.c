@@ -13,7 +13,7 @@
 
 /* ---- responses ---- */
 
-static bool is_good(struct hm_bytes text)
+static bool is_valid_text(struct hm_bytes text)
 {
     return text.size >= 1 && text.size <= NAMES_TEXT_BYTES_MAX && hm_utf8_is_plain(text);
 }
@@ -65,9 +65,9 @@ static void register_name(struct names *names, const struct hm_log_entry *entry,
     size_t bytes =
         map->text_bytes + (map->count + 1) * NAME_BYTES + request->name.size + request->owner.size;
     const struct names_entry *known;
-    if (!is_good(request->name)) {
+    if (!is_valid_text(request->name)) {
         refuse_text(out, "the name");
-    } else if (!is_good(request->owner)) {
+    } else if (!is_valid_text(request->owner)) {
         refuse_text(out, "the owner");
     } else if ((known = names_map_find(map, request->name))) {
         if (hm_bytes_equal(names_owner(known), request->owner)) {
@@ -156,8 +156,8 @@ static void handle_duplicate(void *context, const struct hm_log_entry *entry,
 struct page {
     struct hm_arena *arena;
     const struct hm_names_list *list;
-    struct hm_names_item *items; /* has capacity for `most` items */
-    uint32_t most;
+    struct hm_names_item *items; /* has capacity for `max_count` items */
+    uint32_t max_count;
     uint32_t count;
     size_t bytes;
     bool more;
@@ -173,7 +173,7 @@ static bool add_to_page(void *context, const struct names_entry *entry)
     if (hm_bytes_equal(name, page->list->after)) {
         return true;
     }
-    if (page->count == page->most || page->bytes >= PAGE_BYTES) {
+    if (page->count == page->max_count || page->bytes >= PAGE_BYTES) {
         page->more = true;
         return false;
     }
@@ -189,13 +189,14 @@ static bool add_to_page(void *context, const struct names_entry *entry)
 static void list_names(struct names *names, const struct hm_names_list *question,
                        struct hm_outcome *out)
 {
-    bool bounded = question->most && question->most < PAGE_MAX;
-    struct page page = {
-        .arena = &names->arena, .list = question, .most = bounded ? question->most : PAGE_MAX};
+    bool bounded = question->max_count && question->max_count < PAGE_MAX;
+    struct page page = {.arena = &names->arena,
+                        .list = question,
+                        .max_count = bounded ? question->max_count : PAGE_MAX};
     struct hm_bytes from = hm_bytes_compare(question->after, question->prefix) > 0
                                ? question->after
                                : question->prefix;
-    page.items = hm_arena_alloc(&names->arena, page.most, sizeof *page.items);
+    page.items = hm_arena_alloc(&names->arena, page.max_count, sizeof *page.items);
     names_map_walk(&names->map, from, add_to_page, &page);
     reply_with_message(
         names,
@@ -344,7 +345,7 @@ static bool get_name(struct reading *reading, struct hm_bytes *name)
     memcpy(reading->name + shared, rest.data, rest.size);
     reading->name_size = shared + rest.size;
     *name = (struct hm_bytes){reading->name, reading->name_size};
-    return is_good(*name);
+    return is_valid_text(*name);
 }
 
 /* `number` identifies a known owner, or is 0 for a new owner. */
@@ -357,7 +358,7 @@ static bool get_owner(struct reading *reading, uint64_t number, struct hm_bytes 
     }
     *owner = hm_get_bytes(&reading->in, hm_get_u8(&reading->in));
     HM_APPEND(reading->owners, reading->owner_count) = *owner;
-    return !reading->in.bad && is_good(*owner);
+    return !reading->in.bad && is_valid_text(*owner);
 }
 
 static bool get_entry(struct reading *reading)
@@ -385,13 +386,13 @@ static enum hm_status install_snapshot(void *context, struct hm_bytes state)
 {
     struct names *names = context;
     struct reading reading = {.in = hm_reader_of(state)};
-    bool good = hm_get_u8(&reading.in) == SNAPSHOT_FORMAT;
+    bool is_valid = hm_get_u8(&reading.in) == SNAPSHOT_FORMAT;
     uint64_t count = hm_get_varint(&reading.in);
-    for (uint64_t i = 0; i < count && good; i++) {
-        good = get_entry(&reading);
+    for (uint64_t i = 0; i < count && is_valid; i++) {
+        is_valid = get_entry(&reading);
     }
-    good = good && !reading.in.bad && hm_reader_left(&reading.in) == 0;
-    if (good) {
+    is_valid = is_valid && !reading.in.bad && hm_reader_left(&reading.in) == 0;
+    if (is_valid) {
         end_writing(names);
         names_map_fini(&names->map);
         names->map = reading.map;
@@ -399,7 +400,7 @@ static enum hm_status install_snapshot(void *context, struct hm_bytes state)
         names_map_fini(&reading.map);
     }
     hm_free(reading.owners);
-    return good ? HM_OK : HM_BAD_BYTES;
+    return is_valid ? HM_OK : HM_BAD_BYTES;
 }
 
 void names_fini(struct names *names)

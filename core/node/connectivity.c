@@ -76,7 +76,7 @@ static void choose_peers(const struct hm_node *node, struct hm_connectivity *rou
     }
 }
 
-static bool is_whole(const struct hm_path *path)
+static bool is_path_working(const struct hm_path *path)
 {
     return path->outbound == HM_PATH_ALL && path->inbound == HM_PATH_ALL;
 }
@@ -86,7 +86,7 @@ void hm_connectivity_try(struct hm_node *node, struct hm_call *call)
     const struct hm_connectivity *round = node->connectivity;
     for (uint32_t i = 0; i < round->count; i++) {
         for (unsigned form = HM_PATH_DATAGRAM; form <= HM_PATH_STREAM; form <<= 1) {
-            if (!is_whole(&round->paths[i])) {
+            if (!is_path_working(&round->paths[i])) {
                 send_form(node, &round->peers[i], round->call, form, 0);
             }
         }
@@ -124,7 +124,7 @@ static void note_answer(struct hm_node *node, const struct hm_peer *from, uint8_
                         uint8_t received, uint64_t their_ms)
 {
     struct hm_connectivity *round = node->connectivity;
-    uint32_t whole = 0;
+    uint32_t working_count = 0;
     for (uint32_t i = 0; i < round->count; i++) {
         struct hm_path *path = &round->paths[i];
         if (hm_id_equal(&round->peers[i].id, &from->id)) {
@@ -133,10 +133,10 @@ static void note_answer(struct hm_node *node, const struct hm_peer *from, uint8_
             path->wall_ms = their_ms;
             path->own_ms = wall_ms(node);
         }
-        whole += is_whole(path);
+        working_count += is_path_working(path);
     }
     struct hm_call *call = hm_calls_find(&node->calls, round->call);
-    if (call && whole == round->count) {
+    if (call && working_count == round->count) {
         hm_connectivity_report(node, call);
         hm_calls_remove(&node->calls, call->id);
     }

@@ -16,7 +16,7 @@ static void pump_side(struct hm_node *node)
         hm_logs_side_output(node->control.logs, &batch)) {
         disk->side = ++disk->number_last;
         hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_DISK,
-                                                     .beside = true,
+                                                     .is_background = true,
                                                      .ops = batch.ops,
                                                      .op_count = batch.count,
                                                      .number = disk->side});

@@ -224,7 +224,7 @@ const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
                         .answered = hm_outgoing_forward_answered,
                         .expired = hm_outgoing_forward_expired},
     [HM_CALL_MEMBERS] = {.answered = hm_propagation_report_members,
-                         .expired = hm_propagation_report_nobody},
+                         .expired = hm_propagation_report_no_destination},
     [HM_CALL_VERSION] = {.send = hm_propagation_report_request},
     [HM_CALL_LOGS] = {.submitted = hm_log_admin_submitted},
     [HM_CALL_ADMIN] = {.send = hm_log_admin_again, .expired = hm_log_admin_expired},

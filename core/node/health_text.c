@@ -144,17 +144,18 @@ static bool lacks_only_host_role(const struct hm_node *node)
 static enum hm_status describe_healthy(struct hm_node *node, size_t suspects, size_t count,
                                        char *text, size_t size)
 {
-    size_t kept = hm_health_braked_hosts(node);
+    size_t braked_count = hm_health_braked_hosts(node);
     char lost[400];
     if (hm_split_brain_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
         describe_claim(node, "healthy, but", text, size)) {
         return HM_OK;
     }
-    if (kept) {
+    if (braked_count) {
         snprintf(text, size,
                  "healthy, but %zu hosts failed together: the removal brake keeps their instances "
                  "in service%s",
-                 kept, hm_member_removal_holds_brake(node) ? " until another node has joined" : "");
+                 braked_count,
+                 hm_member_removal_holds_brake(node) ? " until another node has joined" : "");
     } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
         snprintf(text, size, "healthy, but %s", lost);
     } else if (hm_feed_checks_are_silent(node)) {

@@ -470,7 +470,8 @@ struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
     char name[HM_DISK_FILE_BYTES_MAX];
     saved_socket_name(ctx, file, name);
     const struct hm_disk_file *found =
-        HM_FIND(ctx->node->kept, ctx->node->kept_count, kept, strcmp(kept->name, name) == 0);
+        HM_FIND(ctx->node->module_files, ctx->node->module_file_count, candidate,
+                strcmp(candidate->name, name) == 0);
     return found ? found->content : (struct hm_bytes){0};
 }
 

@@ -158,8 +158,8 @@ enum hm_io_action_kind {
 };
 
 /* An I/O action for the adapter. Its pointers are valid until the next call on the node. One
- * disk batch is in flight at a time, except for batches marked `beside`, which may be written
- * concurrently. */
+ * disk batch is in flight at a time, except for batches marked `is_background`, which may be
+ * written concurrently. */
 struct hm_io_action {
     enum hm_io_action_kind kind;
     struct hm_addr addr;
@@ -170,7 +170,7 @@ struct hm_io_action {
     struct hm_bytes bytes;
     const struct hm_disk_op *ops;
     size_t op_count;
-    bool beside;
+    bool is_background;
     uint64_t number;
     enum hm_log_level level;
     enum hm_status status;

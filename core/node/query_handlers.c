@@ -30,7 +30,7 @@
 
 /* Timeout for a forwarded query; less than the local call's timeout. */
 #define FORWARD_WAIT_MS 2000u
-#define EVENTS_MOST     1024u
+#define EVENTS_MAX      1024u
 #define EVENTS_WAIT_MS  30000u
 #define EVENTS_LATE     100u /* number of events by which a control node may lag */
 #define EVENTS_BYTES    (1u << 20)
@@ -252,8 +252,8 @@ static struct hm_bytes member_state(const struct hm_node *node, const struct hm_
 
 /* Returns true and sets an error if the member list is empty. A member knows at least itself, so
  * the node has not been admitted yet. An empty response would wrongly suggest an empty cluster. */
-static bool knows_nobody(const struct hm_node *node, struct hm_arena *arena, uint16_t *status,
-                         struct hm_bytes *reason)
+static bool has_no_members(const struct hm_node *node, struct hm_arena *arena, uint16_t *status,
+                           struct hm_bytes *reason)
 {
     if (node->view->members.count) {
         return false;
@@ -295,7 +295,7 @@ void hm_query_on_members_query(struct hm_node *node, const struct hm_request *re
                 .member = *member, .state = member_state(node, &requester, member, &arena)};
         }
     }
-    (void)knows_nobody(node, &arena, &out->status, &out->reason);
+    (void)has_no_members(node, &arena, &out->status, &out->reason);
     hm_incoming_answer(node, request->token, &reply);
 }
 
@@ -542,7 +542,7 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
     }
     out->instances = listing->items;
     out->instances_count = (uint32_t)listing->count;
-    if (knows_nobody(node, &listing->arena, &out->status, &out->reason)) {
+    if (has_no_members(node, &listing->arena, &out->status, &out->reason)) {
         /* Not a member yet; the status is already set. */
     } else if (!hm_initial_sync_knows_state(node)) {
         out->instances_count = 0;
@@ -606,7 +606,7 @@ static bool answer_events(struct hm_node *node, const struct hm_request *request
                           bool now)
 {
     const struct hm_events_query *query = &request->message->events_query;
-    uint32_t most = query->most ? hm_min(query->most, EVENTS_MOST) : EVENTS_MOST;
+    uint32_t max_count = query->max_count ? hm_min(query->max_count, EVENTS_MAX) : EVENTS_MAX;
     uint64_t oldest;
     uint64_t newest;
     hm_state_events_held(node->control.state, &oldest, &newest);
@@ -618,12 +618,12 @@ static bool answer_events(struct hm_node *node, const struct hm_request *request
      * without a restore, a control node can briefly lack the last few events. */
     bool is_restored = from > newest + 1 + (query->wait_ms ? 0 : EVENTS_LATE);
     struct hm_message reply = HM_MSG(events_reply, .next = is_restored ? newest + 1 : from);
-    HM_AUTO_FREE struct hm_event *events = hm_alloc(most, sizeof *events);
+    HM_AUTO_FREE struct hm_event *events = hm_alloc(max_count, sizeof *events);
     reply.events_reply.events = events;
     HM_LOCAL(hm_arena, arena);
     size_t bytes = 0; /* EVENTS_BYTES plus one event of any size fits into a message */
     for (uint64_t i = from;
-         i <= newest && reply.events_reply.events_count < most && bytes < EVENTS_BYTES; i++) {
+         i <= newest && reply.events_reply.events_count < max_count && bytes < EVENTS_BYTES; i++) {
         const struct hm_event *event = hm_state_event(node->control.state, i);
         events[reply.events_reply.events_count] = *event;
         hm_permissions_hide_values(node, &request->from, &events[reply.events_reply.events_count++],

@@ -250,7 +250,7 @@ void hm_role_messages_expired(struct hm_node *node, const struct hm_call *call)
     HM_LOCAL(hm_buf, reason);
     enum hm_status status = HM_TIMEOUT;
     if (call->message.size == 0) {
-        status = hm_outgoing_why_nobody(node, &reason);
+        status = hm_outgoing_explain_no_destination(node, &reason);
     } else {
         hm_buf_printf(
             &reason, "%s %s did not respond within %g s", whom->role.size ? "role" : "node",

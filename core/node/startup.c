@@ -102,7 +102,7 @@ void hm_node_free(struct hm_node *node)
     }
     /* Modules are closed first, because they may still use all other parts. */
     hm_modules_close(node);
-    HM_FREE_ALL(node->kept, node->kept_count, file, hm_bytes_free(file->content));
+    HM_FREE_ALL(node->module_files, node->module_file_count, file, hm_bytes_free(file->content));
     hm_view_fini(&node->own_view);
     hm_free(node->actions.items);
     hm_buf_fini(&node->actions.bytes);
@@ -145,16 +145,16 @@ static enum hm_status load_identity(struct hm_node *node, struct hm_bytes conten
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_node_identity identity;
-    bool good = hm_data_get_identity(content, &arena, &identity);
-    node->known_count = good ? identity.controls_count : 0;
+    bool is_valid = hm_data_get_identity(content, &arena, &identity);
+    node->known_count = is_valid ? identity.controls_count : 0;
     for (size_t i = 0; i < node->known_count; i++) {
         node->known[i] = identity.controls[i].addr;
     }
-    if (good && hm_addr_is_none(&identity.addr)) {
+    if (is_valid && hm_addr_is_none(&identity.addr)) {
         /* Only an identity from a restore has no address. */
         hm_recovery_recall_former(node);
     }
-    if (!good) {
+    if (!is_valid) {
         hm_buf_printf(error, "the file `identity` in the data directory is corrupt: restore it "
                              "from a backup, or move the directory away to start as a new node");
         return HM_DAMAGED;
@@ -230,7 +230,7 @@ static enum hm_status load_files(struct hm_node *node, const struct hm_disk_file
     struct hm_id fresh = generate_id(node);
     node->id = fresh;
     node->boot = 1;
-    node->kept = hm_alloc(count, sizeof *node->kept);
+    node->module_files = hm_alloc(count, sizeof *node->module_files);
     for (size_t i = 0; i < count; i++) {
         if (strcmp(files[i].name, HM_NODE_IDENTITY_FILE) == 0) {
             enum hm_status taken = load_identity(node, files[i].content, error);
@@ -254,8 +254,8 @@ static enum hm_status load_files(struct hm_node *node, const struct hm_disk_file
                    strcmp(files[i].name, HM_NODE_KEY_FILE) != 0 &&
                    strcmp(files[i].name, HM_NODE_ROOT_KEY_FILE) != 0 &&
                    strcmp(files[i].name, HM_NODE_STATE_FILE) != 0) {
-            node->kept[node->kept_count] = files[i];
-            node->kept[node->kept_count++].content = hm_bytes_copy(files[i].content);
+            node->module_files[node->module_file_count] = files[i];
+            node->module_files[node->module_file_count++].content = hm_bytes_copy(files[i].content);
         }
     }
     bool was_quarantined = rejoins && !identified;

@@ -230,13 +230,13 @@ static void put_records(const struct hm_event_hosts *hosts, struct hm_buf *out,
 }
 
 static void put_lite(const struct hm_event_hosts *hosts, struct hm_buf *out,
-                     const struct hm_lite_kept *kept)
+                     const struct hm_lite_kept *registration)
 {
-    hm_buf_printf(out, "%s at %s registered through ", kept->lite.name.text,
-                  HM_ADDR_TEXT(&kept->lite.addr));
-    put_host_name(hosts, out, &kept->lite.lease_holder);
+    hm_buf_printf(out, "%s at %s registered through ", registration->lite.name.text,
+                  HM_ADDR_TEXT(&registration->lite.addr));
+    put_host_name(hosts, out, &registration->lite.lease_holder);
     hm_buf_append_text(out, ":");
-    put_config(out, &kept->state);
+    put_config(out, &registration->state);
 }
 
 static void put_user_event(struct hm_buf *out, const struct hm_user_event *event)

@@ -88,14 +88,14 @@ void hm_authorization_put_machine(struct hm_state *state, struct hm_authorizatio
     }
 }
 
-void hm_authorization_trim(struct hm_state *state, const char *word, size_t most,
+void hm_authorization_trim(struct hm_state *state, const char *word, size_t max_count,
                            struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_range all = hm_authorization_range(&state->view, word);
     struct hm_authorization_record_path oldest = {""};
     uint64_t oldest_ms = UINT64_MAX;
-    if (all.end - all.first <= most) {
+    if (all.end - all.first <= max_count) {
         return;
     }
     for (size_t i = all.first; i < all.end; i++, hm_arena_clear(&arena)) {

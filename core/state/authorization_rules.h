@@ -20,9 +20,9 @@ enum hm_key_fate {
  * machine's record and its nginx key. Does nothing if the key is not authorized. */
 void hm_authorization_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
                                  struct hm_outcome *out);
-/* Deletes the oldest revocation among the records WORD/.. if there are more than `most` records.
- * The revocation of a former control node's key is never deleted. */
-void hm_authorization_trim(struct hm_state *state, const char *word, size_t most,
+/* Deletes the oldest revocation among the records WORD/.. if there are more than `max_count`
+ * records. The revocation of a former control node's key is never deleted. */
+void hm_authorization_trim(struct hm_state *state, const char *word, size_t max_count,
                            struct hm_outcome *out);
 /* Emits the event "NAME WHAT", which makes all members fetch the list of trusted nodes again. */
 void hm_authorization_notify_members(struct hm_state *state, const struct hm_name *name,

@@ -257,11 +257,11 @@ static bool is_last_with(const struct hm_state *state, const struct hm_member *m
     snprintf(log, sizeof log, "role.%s", role);
     bool is_carried = hm_member_has_role(member, "control") &&
                       hm_records_of(records, HM_SCOPE_LOGS, hm_bytes_of_text(log));
-    bool is_kept = is_carried || secrets.end - secrets.first > 1;
-    while (is_kept && (other = hm_members_next(&state->view.members, role, &walk))) {
-        is_kept = other == member || (is_carried && !hm_member_has_role(other, "control"));
+    bool holds_role_data = is_carried || secrets.end - secrets.first > 1;
+    while (holds_role_data && (other = hm_members_next(&state->view.members, role, &walk))) {
+        holds_role_data = other == member || (is_carried && !hm_member_has_role(other, "control"));
     }
-    return is_kept;
+    return holds_role_data;
 }
 
 static void refuse_leave(struct hm_state *state, const char *role, struct hm_outcome *out)

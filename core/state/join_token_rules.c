@@ -276,10 +276,10 @@ static void list_machines(const struct hm_view *view, struct hm_arena *arena,
         struct hm_token_view *token =
             bsearch(&(struct hm_token_view){.token = machine.token}, out->tokens, out->tokens_count,
                     sizeof *out->tokens, compare_tokens);
-        uint32_t most = token ? hm_min(token->used, MACHINES_MAX) : 0;
-        if (token && token->machines_count < most) {
+        uint32_t max_count = token ? hm_min(token->used, MACHINES_MAX) : 0;
+        if (token && token->machines_count < max_count) {
             if (!token->machines) {
-                token->machines = hm_arena_alloc(arena, most, sizeof *token->machines);
+                token->machines = hm_arena_alloc(arena, max_count, sizeof *token->machines);
             }
             token->machines[token->machines_count++].name = machine.name;
         }

@@ -122,11 +122,12 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
                                         out)) {
 
         hm_state_keep_rules(state, &requester->id, out);
-        struct hm_message kept = HM_MSG(lite_kept, .lite = *requester, .state = request->state);
-        kept.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
+        struct hm_message lease_event =
+            HM_MSG(lite_kept, .lite = *requester, .state = request->state);
+        lease_event.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
         /* Copied, because the event below replaces the record. */
         struct hm_bytes before = hm_arena_copy(&arena, committed.config);
-        hm_state_emit(state, &kept, out);
+        hm_state_emit(state, &lease_event, out);
         uint64_t index = out->index;
         hm_state_change_claims(state,
                                (struct hm_claims_change){.host = &requester->id,

@@ -204,17 +204,18 @@ static bool has_room_in_scopes(const struct hm_state *state, const struct hm_req
     for (uint32_t i = 0; i < request->changes_count; i++) {
         const struct hm_change *change = &request->changes[i];
         struct hm_scope_limit limit = limit_of(request, &change->scope);
-        size_t most = limit.records_max;
-        if (!most || !change->present || hm_records_find(records, &change->scope, change->key)) {
+        size_t max_records = limit.records_max;
+        if (!max_records || !change->present ||
+            hm_records_find(records, &change->scope, change->key)) {
             continue;
         }
         struct hm_range range = hm_records_range(records, change->scope.text);
         size_t written = HM_SUM(request->changes, i + 1, one,
                                 one->present && hm_name_equal(&one->scope, &change->scope));
-        if (range.end - range.first + written > most) {
+        if (range.end - range.first + written > max_records) {
             hm_state_refuse(out, HM_FULL,
                             "limit reached: the cluster can store at most %zu records of %s (%s)",
-                            most, change->scope.text,
+                            max_records, change->scope.text,
                             limit.is_undeclared ? "install its module on the control nodes"
                                                 : "see `hivemind help limits`");
             return false;

@@ -121,7 +121,7 @@ static struct sites read_sites(const struct hm_state *state, const struct hm_id 
 static enum hm_audience audience_of(const struct sites *sites, const struct hm_claim *claim,
                                     struct hm_buf *list)
 {
-    enum hm_audience most = HM_FOR_UNSAID;
+    enum hm_audience combined = HM_FOR_UNSAID;
     size_t i = HM_SEARCH(sites->count, at, hm_bytes_compare(sites->items[at].key, claim->key) < 0);
     for (; i < sites->count && hm_bytes_equal(sites->items[i].key, claim->key); i++) {
         const struct hm_service *one = sites->items[i].service;
@@ -131,9 +131,9 @@ static enum hm_audience audience_of(const struct sites *sites, const struct hm_c
         if (sites->items[i].audience == HM_FOR_LISTED) {
             return hm_tags_only(one->tags, one->tags_count, list);
         }
-        most = HM_FOR_ANYBODY;
+        combined = HM_FOR_ANYBODY;
     }
-    return most;
+    return combined;
 }
 
 /* Returns true, and writes a reason, if a stored IP allowlist restricts the virtual host
@@ -222,20 +222,20 @@ static bool has_public_tag(const struct hm_host_config *config, const struct hm_
                        hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_ANYBODY);
 }
 
-/* Lists the virtual hosts in `kept` that belong to the rejected service. The host announces them
+/* Lists the virtual hosts in `is_held` that belong to the rejected service. The host announces them
  * again with the service's current tags, so restricted virtual hosts are omitted if those tags
  * would make them public. */
 static void list_retained(const struct hm_state *state, const struct hm_host_config *config,
-                          const struct hm_claim *kept, uint32_t count,
+                          const struct hm_claim *retained, uint32_t count,
                           struct hm_claim_refusal *refusal, struct hm_arena *arena)
 {
-    refusal->kept = hm_arena_alloc(arena, count, sizeof *refusal->kept);
+    refusal->retained = hm_arena_alloc(arena, count, sizeof *refusal->retained);
     bool would_open = count && has_public_tag(config, &refusal->service);
     for (uint32_t i = 0; i < count; i++) {
-        if (hm_name_equal(&kept[i].owner, &refusal->service) &&
+        if (hm_name_equal(&retained[i].owner, &refusal->service) &&
             !(would_open &&
-              hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, kept[i].key))) {
-            refusal->kept[refusal->kept_count++].name = kept[i].key;
+              hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, retained[i].key))) {
+            refusal->retained[refusal->retained_count++].name = retained[i].key;
         }
     }
 }
@@ -261,21 +261,21 @@ static void add_refusal(struct hm_refusals *refusals, const struct hm_claim_refu
 void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
                               const struct hm_claim *claims, uint32_t count, struct hm_outcome *out)
 {
-    static const struct hm_claim_refusal whole_host;
+    static const struct hm_claim_refusal host_refusal;
     HM_LOCAL(hm_arena, arena);
     uint32_t held_count;
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &held_count);
     /* In `held`, the retained claims follow the requested claims. */
-    uint32_t kept_count = held_count > count ? held_count - count : 0;
+    uint32_t retained_count = held_count > count ? held_count - count : 0;
     struct hm_allowed allowed = hm_state_allowed(&state->view.records);
     char reason[HM_REASON_BYTES];
     struct sites sites = count ? read_sites(state, host, &arena) : (struct sites){0};
     struct hm_message message = HM_MSG(refusals);
     struct hm_refusals *refusals = &message.refusals;
-    size_t most = count < REFUSALS_MAX ? count + 1 : REFUSALS_MAX;
-    refusals->refusals = hm_arena_alloc(&arena, most, sizeof *refusals->refusals);
+    size_t capacity = count < REFUSALS_MAX ? count + 1 : REFUSALS_MAX;
+    refusals->refusals = hm_arena_alloc(&arena, capacity, sizeof *refusals->refusals);
     if (out->reason[0]) {
-        add_refusal(refusals, &whole_host, out->reason, &arena);
+        add_refusal(refusals, &host_refusal, out->reason, &arena);
     }
     for (uint32_t i = 0; i < count; i++) {
         if (is_reported(refusals, &claims[i].owner) ||
@@ -285,9 +285,9 @@ void hm_state_explain_refused(struct hm_state *state, const struct hm_id *host,
         }
         name_others(state, &allowed, host, &sites, claims + i, count - i, reason);
         struct hm_claim_refusal refusal = {.service = claims[i].owner};
-        list_retained(state, &sites.config, kept_count ? held + count : NULL, kept_count, &refusal,
-                      &arena);
-        if (refusal.kept_count) {
+        list_retained(state, &sites.config, retained_count ? held + count : NULL, retained_count,
+                      &refusal, &arena);
+        if (refusal.retained_count) {
             size_t used = strlen(reason);
             snprintf(reason + used, sizeof reason - used, "; earlier virtual hosts are kept");
         }
@@ -581,13 +581,13 @@ static bool keep_rule(struct hm_state *state, const struct sites *sites,
     HM_LOCAL(hm_buf, list);
     enum hm_audience audience = audience_of(sites, claim, &list);
     struct hm_bytes networks = hm_buf_view(&list);
-    const struct hm_record *kept =
+    const struct hm_record *stored_rule =
         hm_records_of(&state->view.records, HM_SCOPE_VHOST_ALLOWLISTS, claim->key);
-    bool has_room = kept || has_room_for_rule(state);
-    if (audience == HM_FOR_ANYBODY && kept) {
+    bool has_room = stored_rule || has_room_for_rule(state);
+    if (audience == HM_FOR_ANYBODY && stored_rule) {
         hm_state_emit_record(state, HM_SCOPE_VHOST_ALLOWLISTS, claim->key, NULL, out);
     } else if (audience == HM_FOR_LISTED &&
-               (kept ? !hm_bytes_equal(kept->value, networks) : has_room)) {
+               (stored_rule ? !hm_bytes_equal(stored_rule->value, networks) : has_room)) {
         hm_state_emit_record(state, HM_SCOPE_VHOST_ALLOWLISTS, claim->key, &networks, out);
     }
     return has_room || audience != HM_FOR_LISTED;

@@ -32,29 +32,29 @@ static size_t skip_space(struct hm_bytes text, size_t at)
 static bool parse_line(struct hm_bytes text, size_t *at, uint8_t key[HM_KEY_BYTES],
                        uint8_t root[HM_KEY_BYTES])
 {
-    bool good = parse_digits(text, at, key);
-    if (good && *at < text.size && text.data[*at] == ':') {
+    bool is_valid = parse_digits(text, at, key);
+    if (is_valid && *at < text.size && text.data[*at] == ':') {
         *at += 1;
-        good = parse_digits(text, at, root);
+        is_valid = parse_digits(text, at, root);
     }
     size_t end = *at;
     *at = skip_space(text, end);
-    return good && (*at > end || end == text.size);
+    return is_valid && (*at > end || end == text.size);
 }
 
 enum hm_status hm_key_parse(struct hm_bytes text, struct hm_key *out)
 {
     struct hm_key key = {0};
     size_t at = 0;
-    bool good = parse_line(text, &at, key.bytes, key.root);
-    if (good && at < text.size) {
-        good = parse_line(text, &at, key.second, key.second_root) && at == text.size;
+    bool is_valid = parse_line(text, &at, key.bytes, key.root);
+    if (is_valid && at < text.size) {
+        is_valid = parse_line(text, &at, key.second, key.second_root) && at == text.size;
     }
-    if (good) {
+    if (is_valid) {
         *out = key;
     }
     hm_key_wipe(&key);
-    return good ? HM_OK : HM_BAD_BYTES;
+    return is_valid ? HM_OK : HM_BAD_BYTES;
 }
 
 bool hm_key_second(const struct hm_key *key, struct hm_key *out)

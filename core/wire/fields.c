@@ -25,7 +25,7 @@
              .items = fields_of_##struct_name},
 #define HM_LIST(struct_name, field, limit, doc)                                                    \
             {.type = HM_FIELD_LIST, .name = #field, .offset = offsetof(here, field),               \
-             .count_offset = offsetof(here, field##_count), .most = (limit),                       \
+             .count_offset = offsetof(here, field##_count), .max_count = (limit),                       \
              .items = fields_of_##struct_name},
 #include "core/wire/messages.def"
 #include "core/wire/undef.h"

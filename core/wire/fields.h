@@ -25,7 +25,7 @@ struct hm_struct_fields;
 
 struct hm_field {
     const struct hm_struct_fields *(*items)(void); /* fields of a nested struct or list item */
-    uint32_t most;                                 /* maximum number of list items */
+    uint32_t max_count;                            /* maximum number of list items */
     uint16_t offset;                               /* for a list, the offset of its pointer */
     uint16_t count_offset;                         /* offset of a list's uint32_t count */
     uint8_t type;

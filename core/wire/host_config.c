@@ -23,7 +23,7 @@ size_t hm_host_config_cost(struct hm_bytes config)
                   128u + 64u * (service->tags_count + service->vhosts_count));
 }
 
-uint32_t hm_host_config_claims(struct hm_bytes config, uint32_t most, struct hm_arena *arena,
+uint32_t hm_host_config_claims(struct hm_bytes config, uint32_t max_count, struct hm_arena *arena,
                                struct hm_claim **out)
 {
     struct hm_message message;
@@ -36,10 +36,10 @@ uint32_t hm_host_config_claims(struct hm_bytes config, uint32_t most, struct hm_
     for (uint32_t i = 0; i < host->services_count; i++) {
         wanted += host->services[i].vhosts_count;
     }
-    most = hm_min(wanted, most);
-    *out = hm_arena_alloc(arena, most, sizeof **out);
+    max_count = hm_min(wanted, max_count);
+    *out = hm_arena_alloc(arena, max_count, sizeof **out);
     HM_EACH(host->services, host->services_count, service) {
-        for (uint32_t j = 0; j < service->vhosts_count && count < most; j++) {
+        for (uint32_t j = 0; j < service->vhosts_count && count < max_count; j++) {
             struct hm_claim claim = {service->vhosts[j].name, service->name};
             if (!HM_FIND(*out, count, one,
                          hm_bytes_equal(one->key, claim.key) &&

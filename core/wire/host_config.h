@@ -49,8 +49,8 @@ bool hm_host_config_fits_lite(struct hm_bytes config);
  * 0 if the config is malformed. */
 size_t hm_host_config_cost(struct hm_bytes config);
 
-/* Lists up to `most` distinct virtual hosts of an encoded config, each with its service, and
+/* Lists up to `max_count` distinct virtual hosts of an encoded config, each with its service, and
  * returns their number. The list is allocated in `arena`, and its texts point into `config`.
  * Returns 0 if the config is malformed. */
-uint32_t hm_host_config_claims(struct hm_bytes config, uint32_t most, struct hm_arena *arena,
+uint32_t hm_host_config_claims(struct hm_bytes config, uint32_t max_count, struct hm_arena *arena,
                                struct hm_claim **out);

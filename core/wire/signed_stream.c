@@ -66,13 +66,13 @@ static bool renew_seal(const struct hm_handshake *handshake, size_t at, struct h
 {
     uint8_t input[HM_KEY_BYTES + sizeof handshake->sent];
     struct hm_stream_seal first = *next;
-    bool good = crypto_scalarmult(input, handshake->secret, handshake->sent + at + FRESH_AT) == 0;
+    bool ok = crypto_scalarmult(input, handshake->secret, handshake->sent + at + FRESH_AT) == 0;
     memcpy(input + HM_KEY_BYTES, handshake->sent, sizeof handshake->sent);
     crypto_generichash(next->subkey, HM_KEY_BYTES, input, sizeof input, first.subkey, HM_KEY_BYTES);
     next->counter = 0;
     hm_wipe(input, sizeof input);
     hm_stream_seal_fini(&first);
-    return good;
+    return ok;
 }
 
 void hm_greeting_sign(struct hm_handshake *handshake, const struct hm_node_key *own,

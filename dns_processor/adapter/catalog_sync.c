@@ -203,7 +203,7 @@ static void rebuild_map(struct hm_dns *dns)
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_zone_config *configs = hm_dns_zones_configs(&dns->zones, &arena);
     HM_DNS_CALL_SUBSYSTEMS(configure_zones, dns, configs)
-    dns->composer.ttl_most = follow->stale ? STALE_TTL_S : 0;
+    dns->composer.max_ttl = follow->stale ? STALE_TTL_S : 0;
     hm_dns_synthesis_begin(&dns->composer, configs, dns->zones.count);
     struct hm_dns_map *map = dns->composer.build->map;
     hm_dns_map_number_zones(map, &dns->counted);

@@ -212,13 +212,14 @@ static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_v
 static bool is_out(const struct hm_dns_targets *nginx, const struct hm_addr *addr, bool suspect)
 {
     bool exists = false;
-    bool is_good = false;
+    bool is_healthy = false;
     HM_EACH(nginx->instances, nginx->instance_count, one) {
         bool is_it = hm_addr_same_ip(&one->addr, addr);
         exists = exists || is_it;
-        is_good = is_good || (is_it && (suspect ? !one->suspect : one->served && one->healthy));
+        is_healthy =
+            is_healthy || (is_it && (suspect ? !one->suspect : one->served && one->healthy));
     }
-    return exists && !is_good;
+    return exists && !is_healthy;
 }
 
 /* Clients connect to port 80. If a healthy nginx listens there, excludes the nginx instances on
@@ -393,12 +394,12 @@ bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *vie
     view = view ? view : &served;
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(ctx), HM_SCOPE_VHOSTS, NULL);
     struct hm_name owner;
-    char whole[2 * HM_DNS_NAME_TEXT_BYTES];
-    size_t size = (size_t)snprintf(whole, sizeof whole, "%s.%s", name, zone);
+    char full_name[2 * HM_DNS_NAME_TEXT_BYTES];
+    size_t size = (size_t)snprintf(full_name, sizeof full_name, "%s.%s", name, zone);
     const struct hm_module_record *at;
     bool found = has_service_named(view, tag_filter, name);
     while (!found && (at = hm_dns_walk_next(&walk, NULL))) {
-        found = hm_text_is_within(at->key, (struct hm_bytes){(const uint8_t *)whole, size}) &&
+        found = hm_text_is_within(at->key, (struct hm_bytes){(const uint8_t *)full_name, size}) &&
                 hm_module_vhost(ctx, at->key, &owner) &&
                 (!tag_filter->limited || has_service(view, tag_filter, &owner));
     }

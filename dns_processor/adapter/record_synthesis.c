@@ -40,7 +40,7 @@ void hm_dns_synthesis_begin(struct hm_dns_synthesis *composer, struct hm_dns_zon
     count += composer->delegations.count;
     HM_DNS_CALL_SUBSYSTEMS(add_ds_keys, composer->dns, configs, count, &arena)
     for (size_t i = 0; i < count; i++) {
-        configs[i].ttl_most = composer->ttl_most;
+        configs[i].max_ttl = composer->max_ttl;
     }
     hm_dns_rebuild_queue_clear(&composer->queue);
     hm_dns_build_free(composer->build);

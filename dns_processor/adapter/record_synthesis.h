@@ -13,7 +13,7 @@ struct hm_dns_synthesis {
     const char *alone; /* the only zone to build; NULL for all zones of this node */
     struct hm_dns_view view;
     struct hm_dns_writer *writer;
-    uint32_t ttl_most;                     /* limit for all TTLs; 0: none */
+    uint32_t max_ttl;                      /* limit for all TTLs; 0: none */
     struct hm_dns_build *build;            /* builds the current zones; NULL: not created yet */
     struct hm_dns_delegations delegations; /* the delegations that `build` was created with */
     struct hm_dns_rebuild_queue queue;     /* names that still have to be built */

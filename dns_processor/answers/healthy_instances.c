@@ -77,15 +77,15 @@ bool hm_dns_targets_select(struct hm_dns_targets *targets, bool needs_healthy)
         served += targets->instances[i].served;
         healthy += targets->instances[i].served && targets->instances[i].healthy;
     }
-    size_t kept = 0;
+    size_t retained_count = 0;
     HM_EACH(targets->instances, targets->instance_count, instance) {
         bool wanted = healthy > 0 ? instance->healthy : !needs_healthy;
         if (instance->served && wanted) {
             hm_dns_targets_add_address(targets, &instance->addr, instance->suspect);
-            targets->instances[kept++] = *instance;
+            targets->instances[retained_count++] = *instance;
         }
     }
-    targets->instance_count = kept;
-    HM_SORT(targets->instances, kept, compare_instances);
+    targets->instance_count = retained_count;
+    HM_SORT(targets->instances, retained_count, compare_instances);
     return healthy > 0 || served == 0;
 }

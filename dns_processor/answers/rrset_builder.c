@@ -290,9 +290,9 @@ static bool has_type(const struct hm_dns_set *sets, size_t count, uint16_t type)
     return HM_FIND(sets, count, set, set->type == type) != NULL;
 }
 
-static struct hm_dns_set build_static_set(const struct hm_dns_static_set *own, uint32_t ttl_most)
+static struct hm_dns_set build_static_set(const struct hm_dns_static_set *own, uint32_t max_ttl)
 {
-    struct hm_dns_set set = {.type = own->type, .ttl = hm_min(own->ttl, ttl_most)};
+    struct hm_dns_set set = {.type = own->type, .ttl = hm_min(own->ttl, max_ttl)};
     set.finds_addresses = hm_dns_static_finds_addresses(own->type, &set.target_offset);
     for (uint32_t i = 0; i < own->count; i++) {
         hm_dns_set_add(&set, own->rdata[i], true, (struct hm_bytes){0});
@@ -310,14 +310,14 @@ static void drop_sets(struct hm_dns_set *sets, size_t count)
 
 /* Adds a static RRset. It replaces a generated RRset of the same type only if `static_first` is
  * set. Returns the new number of sets. */
-static size_t add_static(const struct hm_dns_static_set *own, uint32_t ttl_most, bool static_first,
+static size_t add_static(const struct hm_dns_static_set *own, uint32_t max_ttl, bool static_first,
                          struct hm_dns_set *sets, size_t count)
 {
     struct hm_dns_set *same = HM_FIND(sets, count, set, set->type == own->type);
     if (!same || static_first) {
         struct hm_dns_set *to = same ? same : &sets[count];
         hm_dns_set_fini(to);
-        *to = build_static_set(own, ttl_most);
+        *to = build_static_set(own, max_ttl);
     }
     return same ? count : count + 1;
 }
@@ -340,17 +340,17 @@ static bool add_servers(const struct hm_dns_static_set *own, const struct hm_dns
 /* Removes the generated A and AAAA sets. Returns the number of remaining sets. */
 static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
 {
-    size_t kept = 0;
+    size_t retained_count = 0;
     for (size_t i = 0; i < count; i++) {
         struct hm_dns_set set = sets[i];
         sets[i] = (struct hm_dns_set){0};
         if (is_address(set.type)) {
             hm_dns_set_fini(&set);
         } else {
-            sets[kept++] = set;
+            sets[retained_count++] = set;
         }
     }
-    return kept;
+    return retained_count;
 }
 
 /* --- Zone cuts --- */
@@ -398,7 +398,7 @@ static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zo
             ? hm_dns_static_find(&own, HM_DNS_DS)
             : NULL;
     if (found) {
-        *set = build_static_set(found, config->ttl_most);
+        *set = build_static_set(found, config->max_ttl);
     }
     return found != NULL;
 }
@@ -434,7 +434,7 @@ static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *z
     for (size_t i = 0; i < own.count; i++) {
         uint16_t type = own.sets[i].type;
         if ((is_address(type) || (is_apex && type == HM_DNS_NS)) && !has_type(sets, count, type)) {
-            sets[count++] = build_static_set(&own.sets[i], forward->config.ttl_most);
+            sets[count++] = build_static_set(&own.sets[i], forward->config.max_ttl);
         }
     }
     return count;
@@ -507,7 +507,7 @@ static bool merge_with_static(struct hm_dns_build *build, const struct hm_dns_fo
         bool is_added =
             is_ns && is_apex && !static_first && add_servers(&own.sets[i], forward, sets, count);
         if ((is_apex || !is_ns) && !gives_way && !is_added) {
-            count = add_static(&own.sets[i], forward->config.ttl_most, static_first, sets, count);
+            count = add_static(&own.sets[i], forward->config.max_ttl, static_first, sets, count);
         }
     }
     put_or_remove(build, zone, name, sets, count, exists || count > 0);

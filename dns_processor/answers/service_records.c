@@ -92,13 +92,13 @@ static void extra_of(const struct hm_dns_targets *targets, size_t first, uint32_
  * are not scaled if they are all equal or would overflow. */
 static bool weighs_for_haproxy(const struct hm_dns_targets *targets)
 {
-    uint32_t most = 0;
+    uint32_t max_weight = 0;
     bool differ = false;
     for (size_t i = 0; i < targets->instance_count; i++) {
-        most = hm_max(most, targets->instances[i].weight);
+        max_weight = hm_max(max_weight, targets->instances[i].weight);
         differ = differ || targets->instances[i].weight != targets->instances[0].weight;
     }
-    return differ && most <= 256 * WEIGHT_UNIT;
+    return differ && max_weight <= 256 * WEIGHT_UNIT;
 }
 
 static uint16_t srv_weight(const struct hm_dns_instance *instance, bool for_haproxy)

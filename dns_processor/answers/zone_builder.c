@@ -210,9 +210,9 @@ static void limit_ttls(struct hm_dns_zone_config *config)
 {
     uint32_t *ttls[] = {&config->settings.ttl_service, &config->settings.ttl_host,
                         &config->settings.ttl_zone, &config->settings.ttl_negative};
-    config->ttl_most = config->ttl_most ? config->ttl_most : UINT32_MAX;
+    config->max_ttl = config->max_ttl ? config->max_ttl : UINT32_MAX;
     for (size_t i = 0; i < HM_COUNT(ttls); i++) {
-        *ttls[i] = hm_min(*ttls[i], config->ttl_most);
+        *ttls[i] = hm_min(*ttls[i], config->max_ttl);
     }
 }
 
@@ -238,31 +238,31 @@ static void read_zone(struct hm_dns_build *build, const struct hm_dns_zone_confi
 }
 
 /* A zone to add to the map. */
-struct candidacy {
+struct pending_zone {
     const struct hm_dns_name *name;
     struct hm_dns_zone **zone;
     bool elsewhere;
     struct hm_dns_zone_binding created;
 };
 
-static int compare_foundings(const void *left, const void *right)
+static int compare_pending_zones(const void *left, const void *right)
 {
-    const struct candidacy *a = left;
-    const struct candidacy *b = right;
+    const struct pending_zone *a = left;
+    const struct pending_zone *b = right;
     int order = a->name->size - b->name->size;
     return order ? order : a->elsewhere - b->elsewhere;
 }
 
 /* Adds a delegation below a local zone. Skips it if the zone is served locally, is below another
  * delegation, or would cover names that are reserved for hosts and services. */
-static void add_delegation(struct hm_dns_build *build, const struct candidacy *candidacy)
+static void add_delegation(struct hm_dns_build *build, const struct pending_zone *pending_zone)
 {
-    const struct hm_dns_zone *parent = hm_dns_map_zone_of(build->map, candidacy->name);
+    const struct hm_dns_zone *parent = hm_dns_map_zone_of(build->map, pending_zone->name);
     if (parent && !hm_dns_zone_is_delegated(parent) &&
-        !hm_dns_name_equal(hm_dns_zone_name(parent), candidacy->name) &&
-        !hm_dns_build_reserves(build, candidacy->name)) {
+        !hm_dns_name_equal(hm_dns_zone_name(parent), pending_zone->name) &&
+        !hm_dns_build_reserves(build, pending_zone->name)) {
         enum hm_status status =
-            hm_dns_map_add_zone(build->map, candidacy->name, true, candidacy->zone);
+            hm_dns_map_add_zone(build->map, pending_zone->name, true, pending_zone->zone);
         HM_ASSERT(status == HM_OK);
     }
 }
@@ -271,37 +271,38 @@ static void add_delegation(struct hm_dns_build *build, const struct candidacy *c
 static void create_zones(struct hm_dns_build *build)
 {
     size_t count = build->forward_count + build->reverse_count;
-    HM_AUTO_FREE struct candidacy *foundings = hm_alloc(count, sizeof *foundings);
+    HM_AUTO_FREE struct pending_zone *pending_zones = hm_alloc(count, sizeof *pending_zones);
     build->created = hm_alloc(count, sizeof *build->created);
     for (size_t i = 0; i < build->forward_count; i++) {
         struct hm_dns_forward *forward = &build->forward[i];
-        foundings[i] = (struct candidacy){
+        pending_zones[i] = (struct pending_zone){
             &forward->name, &forward->zone, forward->config.elsewhere, {.forward = forward}};
     }
     for (size_t i = 0; i < build->reverse_count; i++) {
         struct hm_dns_reverse *reverse = &build->reverse[i];
-        foundings[build->forward_count + i] =
-            (struct candidacy){&reverse->name, &reverse->zone, false, {.reverse = reverse}};
+        pending_zones[build->forward_count + i] =
+            (struct pending_zone){&reverse->name, &reverse->zone, false, {.reverse = reverse}};
     }
-    HM_SORT(foundings, count, compare_foundings);
+    HM_SORT(pending_zones, count, compare_pending_zones);
     for (size_t i = 0; i < count; i++) {
-        struct hm_dns_zone *above = hm_dns_map_zone_of(build->map, foundings[i].name);
-        if (foundings[i].elsewhere) {
-            add_delegation(build, &foundings[i]);
+        struct hm_dns_zone *above = hm_dns_map_zone_of(build->map, pending_zones[i].name);
+        if (pending_zones[i].elsewhere) {
+            add_delegation(build, &pending_zones[i]);
         } else {
-            enum hm_status status =
-                hm_dns_map_add_zone(build->map, foundings[i].name, false, foundings[i].zone);
+            enum hm_status status = hm_dns_map_add_zone(build->map, pending_zones[i].name, false,
+                                                        pending_zones[i].zone);
             HM_ASSERT(status == HM_OK);
         }
-        if (*foundings[i].zone) {
-            foundings[i].created.above = above && !hm_dns_zone_is_delegated(above) ? above : NULL;
-            build->created[hm_dns_zone_index(*foundings[i].zone)] = foundings[i].created;
+        if (*pending_zones[i].zone) {
+            pending_zones[i].created.above =
+                above && !hm_dns_zone_is_delegated(above) ? above : NULL;
+            build->created[hm_dns_zone_index(*pending_zones[i].zone)] = pending_zones[i].created;
         }
     }
 }
 
 size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
-                          struct hm_dns_twice *out, size_t most)
+                          struct hm_dns_twice *out, size_t capacity)
 {
     /* First the configured zones, then the reverse ones. */
     HM_AUTO_FREE struct hm_dns_twice *known = NULL;
@@ -315,7 +316,7 @@ size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
         while (one.reverse ? hm_dns_reverse_next(&zone->settings, &at, &one.name)
                            : at.zone++ == 0 && hm_dns_name_parse(zone->name, &one.name) == HM_OK) {
             uint64_t hash = hm_dns_apex_hash(&one.name);
-            if (found < most &&
+            if (found < capacity &&
                 HM_INDEX_FIND(&by_name, hash, slot,
                               hm_dns_name_equal(&known[slot].name, &one.name)) != HM_INDEX_END) {
                 out[found++] = one;

@@ -44,7 +44,7 @@ struct hm_dns_zone_config {
     const char *name;
     enum hm_dns_sources sources;
     struct hm_zone_settings settings;
-    uint32_t ttl_most;    /* cap on all TTLs, including static records; 0: none */
+    uint32_t max_ttl;     /* cap on all TTLs, including static records; 0: none */
     uint32_t serial_base; /* added to the serial of hm_dns_build_serial */
 
     /* The settings are not known yet: the zone and its reverse zones answer SERVFAIL. */
@@ -80,7 +80,7 @@ struct hm_dns_twice {
 /* Finds zones with equal names, and returns how many were written to `out`. All names and prefixes
  * must be valid. */
 size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
-                          struct hm_dns_twice *out, size_t most);
+                          struct hm_dns_twice *out, size_t capacity);
 
 struct hm_dns_build;
 

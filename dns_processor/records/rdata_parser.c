@@ -60,11 +60,11 @@ static int64_t parse_decimal(const char **at, int32_t scale)
     char *end;
     size_t size = strspn(*at, "0123456789.");
     double number = strtod(*at, &end);
-    bool good = size > 0 && end == *at + size && number < 1e9;
+    bool is_valid = size > 0 && end == *at + size && number < 1e9;
     end += scale == 100 && (*end | 0x20) == 'm';
-    good = good && ends_word(*end);
+    is_valid = is_valid && ends_word(*end);
     *at = end + strspn(end, " \t");
-    return good ? (int64_t)(number * scale + 0.5) : -1;
+    return is_valid ? (int64_t)(number * scale + 0.5) : -1;
 }
 
 /* Parses an angle such as "52 22 23.5 N". Minutes and seconds are optional. */
@@ -93,23 +93,23 @@ static bool parse_location(const char **at, struct hm_buf *out)
     uint8_t sizes[] = {0, 0x12, 0x16, 0x13};
     size_t start = out->size;
     hm_buf_append(out, sizes, sizeof sizes);
-    bool good = parse_angle(at, "NS", out) && parse_angle(at, "EW", out);
+    bool is_valid = parse_angle(at, "NS", out) && parse_angle(at, "EW", out);
     bool is_below = **at == '-';
     *at += is_below;
     int64_t altitude = parse_decimal(at, 100);
-    good = good && altitude >= 0;
+    is_valid = is_valid && altitude >= 0;
     altitude = 10000000 + (is_below ? -altitude : altitude);
     hm_dns_put32(hm_buf_extend(out, 4), (uint32_t)altitude);
-    for (size_t i = 1; i < sizeof sizes && **at && good; i++) {
+    for (size_t i = 1; i < sizeof sizes && **at && is_valid; i++) {
         int64_t size = parse_decimal(at, 100);
         uint8_t power = 0;
-        good = size >= 0 && size <= 9000000000;
+        is_valid = size >= 0 && size <= 9000000000;
         for (; size >= 10; size /= 10) {
             power++;
         }
         out->data[start + i] = (uint8_t)(size * 16 + power);
     }
-    return good && altitude >= 0 && altitude <= UINT32_MAX;
+    return is_valid && altitude >= 0 && altitude <= UINT32_MAX;
 }
 
 /* ---- splitting the text into fields ---- */

@@ -251,11 +251,11 @@ bool hm_dns_static_remove(struct hm_dns_static *own, uint16_t type, struct hm_by
     }
     uint32_t before = set->count;
     HM_FILTER(set->rdata, set->count, one, rdata.size && !hm_bytes_equal(*one, rdata));
-    uint32_t kept = set->count;
-    if (kept == 0) {
+    uint32_t retained_count = set->count;
+    if (retained_count == 0) {
         HM_REMOVE(own->sets, own->count, (size_t)(set - own->sets), 1);
     }
-    return kept < before;
+    return retained_count < before;
 }
 
 /* ---- keys ---- */

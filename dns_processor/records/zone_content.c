@@ -218,16 +218,16 @@ static bool is_below_dname(const struct hm_dns_content *content, struct hm_bytes
  * serve them. */
 static void leave_out_below_dnames(struct hm_dns_content *content)
 {
-    struct hm_dns_list_name *kept =
-        hm_arena_alloc(&content->arena, content->name_count, sizeof *kept);
+    struct hm_dns_list_name *remaining_names =
+        hm_arena_alloc(&content->arena, content->name_count, sizeof *remaining_names);
     size_t count = 0;
     for (size_t i = 0; i < content->name_count; i++) {
         if (!is_below_dname(content, content->names[i].name)) {
-            kept[count++] = content->names[i];
+            remaining_names[count++] = content->names[i];
         }
     }
     content->below_dname = content->name_count - count;
-    content->names = kept;
+    content->names = remaining_names;
     content->name_count = count;
 }
 

@@ -319,8 +319,9 @@ static const struct hm_dns_image_name *find_name(const struct hm_dns_image_node 
 
 /* Returns the previous name or (`side` is 1) the next one. With an empty `name` it is the last or
  * the first of all. */
-static const struct hm_dns_image_name *find_beside(const struct hm_dns_image_node *root,
-                                                   size_t apex_size, struct hm_bytes name, int side)
+static const struct hm_dns_image_name *find_adjacent(const struct hm_dns_image_node *root,
+                                                     size_t apex_size, struct hm_bytes name,
+                                                     int side)
 {
     if (!root || name.size == 0) {
         return root ? &find_edge(root, !side)->content : NULL;
@@ -329,25 +330,25 @@ static const struct hm_dns_image_name *find_beside(const struct hm_dns_image_nod
     make_key(name, apex_size, &key);
     make_key(find_nearest(root, &key)->content.name, apex_size, &other);
     unsigned difference = first_difference(&key, &other);
-    const struct hm_dns_image_node *beside = NULL;
+    const struct hm_dns_image_node *adjacent = NULL;
     const struct hm_dns_image_node *node = root;
     while (node->offset <= difference && node->twigs) {
         unsigned symbol = symbol_at(&key, node->offset);
         unsigned before = child_index(node, symbol);
         unsigned behind = before + (node->twigs >> symbol & 1);
         if (side ? behind < count_children(node->twigs) : before > 0) {
-            beside = child_array(node)[side ? behind : before - 1];
+            adjacent = child_array(node)[side ? behind : before - 1];
         }
         if (node->offset == difference) {
-            return beside ? &find_edge(beside, !side)->content : NULL;
+            return adjacent ? &find_edge(adjacent, !side)->content : NULL;
         }
         node = child_array(node)[before];
     }
     bool behind = symbol_at(&other, difference) > symbol_at(&key, difference);
     if (difference != LEAF && behind == side) {
-        beside = node; /* all names below the node are on that side of `name` */
+        adjacent = node; /* all names below the node are on that side of `name` */
     }
-    return beside ? &find_edge(beside, !side)->content : NULL;
+    return adjacent ? &find_edge(adjacent, !side)->content : NULL;
 }
 
 /* An entry to insert into a trie, and its position. */
@@ -543,16 +544,16 @@ const struct hm_dns_image_name *hm_dns_image_next(const struct hm_dns_image *ima
 {
     size_t apex_size = image->apex.size;
     if (name.size > 0 && find_name(image->hashed, apex_size, name)) {
-        return find_beside(image->hashed, apex_size, name, 1);
+        return find_adjacent(image->hashed, apex_size, name, 1);
     }
-    const struct hm_dns_image_name *next = find_beside(image->root, apex_size, name, 1);
-    return next ? next : find_beside(image->hashed, apex_size, (struct hm_bytes){0}, 1);
+    const struct hm_dns_image_name *next = find_adjacent(image->root, apex_size, name, 1);
+    return next ? next : find_adjacent(image->hashed, apex_size, (struct hm_bytes){0}, 1);
 }
 
 const struct hm_dns_image_name *hm_dns_image_previous(const struct hm_dns_image *image,
                                                       struct hm_bytes name)
 {
-    return find_beside(image->root, image->apex.size, name, 0);
+    return find_adjacent(image->root, image->apex.size, name, 0);
 }
 
 const struct hm_dns_image_name *hm_dns_image_hashed(const struct hm_dns_image *image,
@@ -561,8 +562,8 @@ const struct hm_dns_image_name *hm_dns_image_hashed(const struct hm_dns_image *i
     size_t apex_size = image->apex.size;
     const struct hm_dns_image_name *at =
         before || name.size == 0 ? NULL : find_name(image->hashed, apex_size, name);
-    at = at ? at : find_beside(image->hashed, apex_size, name, 0);
-    return at ? at : find_beside(image->hashed, apex_size, (struct hm_bytes){0}, 0);
+    at = at ? at : find_adjacent(image->hashed, apex_size, name, 0);
+    return at ? at : find_adjacent(image->hashed, apex_size, (struct hm_bytes){0}, 0);
 }
 
 /* --- Query lookup --- */

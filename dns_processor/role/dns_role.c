@@ -15,13 +15,13 @@
 static void on_check(const struct hm_conf_node *section, const struct hm_conf_node *root,
                      struct hm_conf_errors *errors)
 {
-    static const struct hm_name nobody;
+    static const struct hm_name empty_name;
     HM_LOCAL(hm_dns_settings, settings);
     hm_dns_settings_read(section, root, &settings, errors);
     if (section) {
         HM_DNS_CALL_SUBSYSTEMS(check, section, errors)
         hm_dns_filters_free(
-            hm_dns_filters_new(hm_conf_get(section, "filters"), 1, &nobody, NULL, errors));
+            hm_dns_filters_new(hm_conf_get(section, "filters"), 1, &empty_name, NULL, errors));
     }
 }
 

@@ -8,14 +8,14 @@
 /* Sorts a list and removes duplicates. Returns the new length. */
 static size_t sort_unique(struct hm_addr *list, size_t count)
 {
-    size_t kept = 0;
+    size_t unique_count = 0;
     HM_SORT(list, count, hm_addr_compare_ip);
     for (size_t i = 0; i < count; i++) {
-        if (kept == 0 || hm_addr_compare_ip(&list[kept - 1], &list[i]) != 0) {
-            list[kept++] = list[i];
+        if (unique_count == 0 || hm_addr_compare_ip(&list[unique_count - 1], &list[i]) != 0) {
+            list[unique_count++] = list[i];
         }
     }
-    return kept;
+    return unique_count;
 }
 
 /* Returns true for addresses on `lo`, which are either local-only or anycast addresses. */
@@ -91,7 +91,7 @@ size_t hm_dns_reached(const struct hm_link_list *machine, const struct hm_addr *
                       struct hm_addr **out)
 {
     struct reached reached = {0};
-    size_t kept = 0;
+    size_t retained_count = 0;
     for (size_t i = 0; i < count; i++) {
         bool wildcard = hm_addr_reach(&listen[i]) == HM_REACH_NONE;
         if (wildcard && own->family == listen[i].family) { /* even if `own` is a loopback address */
@@ -108,10 +108,10 @@ size_t hm_dns_reached(const struct hm_link_list *machine, const struct hm_addr *
     bool usual = HM_FIND(reached.list, reached.count, one, one->port == HM_DNS_PORT) != NULL;
     for (size_t i = 0; i < reached.count; i++) {
         if (!usual || reached.list[i].port == HM_DNS_PORT) {
-            reached.list[kept] = reached.list[i];
-            reached.list[kept++].port = 0;
+            reached.list[retained_count] = reached.list[i];
+            reached.list[retained_count++].port = 0;
         }
     }
     *out = reached.list;
-    return sort_unique(reached.list, kept);
+    return sort_unique(reached.list, retained_count);
 }

@@ -9,7 +9,7 @@
 #define PEER_QUERIES_MAX 24u
 
 /* A command that is waiting for replies from peers. */
-struct requesting {
+struct pending_survey {
     const struct hm_dns_survey *survey;
     uint64_t token;
     json_t *found;
@@ -22,7 +22,7 @@ struct requesting {
 };
 
 struct hm_dns_peers {
-    struct requesting requesting[PEER_QUERIES_MAX];
+    struct pending_survey pending_survey[PEER_QUERIES_MAX];
     size_t count;
 };
 
@@ -80,17 +80,17 @@ void hm_dns_notify_peers(struct hm_dns *dns, const struct hm_role_request *reque
 
 /* ---- requests that collect replies ---- */
 
-static void end_peer_query(struct hm_dns_peers *peers, struct requesting *requesting)
+static void end_peer_query(struct hm_dns_peers *peers, struct pending_survey *pending_survey)
 {
-    json_decref(requesting->found);
-    hm_free(requesting->requested);
-    *requesting = peers->requesting[--peers->count];
+    json_decref(pending_survey->found);
+    hm_free(pending_survey->requested);
+    *pending_survey = peers->pending_survey[--peers->count];
 }
 
-static void answer_command(struct hm_dns *dns, struct requesting *requesting)
+static void answer_command(struct hm_dns *dns, struct pending_survey *pending_survey)
 {
-    requesting->survey->end(dns, requesting->token, json_incref(requesting->found));
-    end_peer_query(dns->peers, requesting);
+    pending_survey->survey->end(dns, pending_survey->token, json_incref(pending_survey->found));
+    end_peer_query(dns->peers, pending_survey);
 }
 
 void hm_dns_query_peers(struct hm_dns *dns, const struct hm_role_request *request,
@@ -107,28 +107,29 @@ void hm_dns_query_peers(struct hm_dns *dns, const struct hm_role_request *reques
         json_decref(found);
         return;
     }
-    struct requesting *requesting = &peers->requesting[peers->count++];
-    *requesting = (struct requesting){.survey = survey, .token = request->token, .found = found};
+    struct pending_survey *pending_survey = &peers->pending_survey[peers->count++];
+    *pending_survey =
+        (struct pending_survey){.survey = survey, .token = request->token, .found = found};
     for (size_t cursor = 0; (member = query_next_peer(dns, &cursor, parameters, &number));) {
-        HM_APPEND(requesting->requested, requesting->queried_count).request_id = number;
-        requesting->requested[requesting->missing++].node = member->name;
+        HM_APPEND(pending_survey->requested, pending_survey->queried_count).request_id = number;
+        pending_survey->requested[pending_survey->missing++].node = member->name;
     }
-    if (requesting->missing == 0) {
-        answer_command(dns, requesting);
+    if (pending_survey->missing == 0) {
+        answer_command(dns, pending_survey);
     }
 }
 
 static bool handle_reply(struct hm_dns *dns, uint64_t request_id, const struct hm_reply *reply)
 {
-    HM_EACH(dns->peers->requesting, dns->peers->count, requesting) {
-        for (size_t j = 0; j < requesting->queried_count; j++) {
-            if (requesting->requested[j].request_id == request_id) {
-                requesting->requested[j].request_id = 0;
-                requesting->missing--;
-                if (requesting->survey->add(requesting->found, &requesting->requested[j].node,
-                                            reply) ||
-                    requesting->missing == 0) {
-                    answer_command(dns, requesting);
+    HM_EACH(dns->peers->pending_survey, dns->peers->count, pending_survey) {
+        for (size_t j = 0; j < pending_survey->queried_count; j++) {
+            if (pending_survey->requested[j].request_id == request_id) {
+                pending_survey->requested[j].request_id = 0;
+                pending_survey->missing--;
+                if (pending_survey->survey->add(pending_survey->found,
+                                                &pending_survey->requested[j].node, reply) ||
+                    pending_survey->missing == 0) {
+                    answer_command(dns, pending_survey);
                 }
                 return true;
             }
@@ -140,7 +141,7 @@ static bool handle_reply(struct hm_dns *dns, uint64_t request_id, const struct h
 static void end_peers(struct hm_dns *dns)
 {
     while (dns->peers->count) {
-        end_peer_query(dns->peers, dns->peers->requesting);
+        end_peer_query(dns->peers, dns->peers->pending_survey);
     }
 }
 

@@ -12,7 +12,7 @@
 #define WAIT_DEFAULT_MS 5000u
 /* Maximum time until a command gets its reply; less than the time for which the node remembers a
  * request. */
-#define WAIT_MOST_MS 50000u
+#define WAIT_MAX_MS 50000u
 /* Less than the time that a node waits for the answer to a forwarded request. */
 #define WAIT_PASSED_ON_MS 4000u
 #define COMMANDS_MAX      128u
@@ -59,8 +59,8 @@ void hm_dns_reply_json(struct hm_dns *dns, uint64_t token, json_t *json)
 hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_role_request *request,
                          uint32_t wait_ms)
 {
-    uint32_t most_ms = hm_id_is_none(&request->from) ? WAIT_MOST_MS : WAIT_PASSED_ON_MS;
-    return hm_module_now(dns->ctx) + hm_min(wait_ms ? wait_ms : WAIT_DEFAULT_MS, most_ms);
+    uint32_t timeout_ms = hm_id_is_none(&request->from) ? WAIT_MAX_MS : WAIT_PASSED_ON_MS;
+    return hm_module_now(dns->ctx) + hm_min(wait_ms ? wait_ms : WAIT_DEFAULT_MS, timeout_ms);
 }
 
 static struct command *add_command(struct hm_dns *dns, const struct hm_role_request *request,

@@ -215,7 +215,7 @@ static void report_status_fields(struct hm_dns *dns)
 {
     json_t *states = list_states(dns);
     size_t i;
-    size_t good = 0;
+    size_t healthy_count = 0;
     json_t *entry;
     json_array_foreach(states, i, entry) {
         char key[HM_DNS_NAME_TEXT_BYTES + HM_ADDR_TEXT_BYTES + sizeof "dns.transfer.."];
@@ -223,7 +223,7 @@ static void report_status_fields(struct hm_dns *dns)
         const char *problem = hm_json_text_at(entry, "problem");
         const json_t *serial = json_object_get(entry, "serial");
         HM_LOCAL(hm_buf, text);
-        if (!*problem && good++ >= HEALTHY_LISTED_MAX) {
+        if (!*problem && healthy_count++ >= HEALTHY_LISTED_MAX) {
             continue;
         }
         snprintf(key, sizeof key, "dns.transfer.%s%s%s", hm_json_text_at(entry, "zone"),

@@ -102,11 +102,11 @@ size_t hm_dns_record_count(const struct hm_records *records, const char *scope, 
 
 /* ---- writes ---- */
 
-struct hm_module_write hm_dns_write_new(struct hm_arena *arena, size_t most)
+struct hm_module_write hm_dns_write_new(struct hm_arena *arena, size_t capacity)
 {
     struct hm_module_write write = {0};
-    write.conditions = hm_arena_alloc(arena, most, sizeof *write.conditions);
-    write.changes = hm_arena_alloc(arena, most, sizeof *write.changes);
+    write.conditions = hm_arena_alloc(arena, capacity, sizeof *write.conditions);
+    write.changes = hm_arena_alloc(arena, capacity, sizeof *write.changes);
     return write;
 }
 

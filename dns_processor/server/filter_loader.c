@@ -113,13 +113,13 @@ const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node 
     HM_LOCAL(hm_buf, text);
     struct hm_conf_errors findings = {0};
     struct hm_dns_filter_loader *outside = hm_alloc(1, sizeof *outside);
-    outside->settings = hm_conf_new(filter->schema ? filter->schema : &none, HM_CONF_WHOLE);
+    outside->settings = hm_conf_new(filter->schema ? filter->schema : &none, HM_CONF_STRICT);
     outside->at = map->origin;
     put_settings(hm_conf_get(map, "settings"), &text, &outside->places);
     hm_conf_add(outside->settings, filter->name, hm_buf_view(&text), &findings);
-    bool good = hm_conf_finish(outside->settings, &findings) == HM_OK;
+    bool is_valid = hm_conf_finish(outside->settings, &findings) == HM_OK;
     hm_dns_filter_loader_report(outside, &findings, errors);
-    if (!good) {
+    if (!is_valid) {
         hm_dns_filter_loader_free(outside);
         return NULL;
     }

@@ -535,10 +535,11 @@ static bool answer_from_image(struct hm_dns_answerer *answerer, struct hm_dns_re
 
 /* Answers queries for data that is not in the map: signatures, keys of a zone, referrals, and DS
  * records. */
-static enum hm_dns_rcode answer_beside(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
-                                       const struct hm_dns_query *query,
-                                       const struct hm_dns_map *map, const struct hm_dns_zone *zone,
-                                       bool tcp)
+static enum hm_dns_rcode answer_apex_dnssec(struct hm_dns_answerer *answerer,
+                                            struct hm_dns_reply *reply,
+                                            const struct hm_dns_query *query,
+                                            const struct hm_dns_map *map,
+                                            const struct hm_dns_zone *zone, bool tcp)
 {
     enum hm_dns_rcode rcode;
     if (answer_from_image(answerer, reply, query, map, zone, tcp, &rcode)) {
@@ -574,7 +575,7 @@ ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
     const struct hm_dns_zone *zone = above->zone;
     const struct hm_dns_soa *soa = hm_dns_zone_plain_soa(zone, query->dnssec_ok, number);
     if (!soa) {
-        return answer_beside(answerer, reply, query, map, zone, tcp);
+        return answer_apex_dnssec(answerer, reply, query, map, zone, tcp);
     }
     reply->authoritative = true;
     bool apex = node && node->name_size == hm_dns_zone_name(zone)->size;
@@ -585,15 +586,16 @@ ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
     const struct hm_dns_rrset *set = hm_dns_node_find_set(node, query->type);
     /* Apex keys come from the signed image, which includes static keys; DS comes from the
      * parent. */
-    bool is_beside = set && apex && query->type >= HM_DNS_DS && query->type <= HM_DNS_CDNSKEY &&
-                     (query->type == HM_DNS_DS || hm_dns_zone_signed(zone));
-    if (set && !is_beside) {
+    bool is_apex_dnssec = set && apex && query->type >= HM_DNS_DS &&
+                          query->type <= HM_DNS_CDNSKEY &&
+                          (query->type == HM_DNS_DS || hm_dns_zone_signed(zone));
+    if (set && !is_apex_dnssec) {
         (void)append_set(reply, query, map, set, answerer->rotation, tcp);
         answerer->rotation += TURN;
         return HM_DNS_NOERROR;
     }
     if (apex && query->type >= HM_DNS_DS && query->type <= HM_DNS_CDNSKEY) {
-        return answer_beside(answerer, reply, query, map, zone, tcp);
+        return answer_apex_dnssec(answerer, reply, query, map, zone, tcp);
     }
     if (__atomic_load_n(&above->leads_on, __ATOMIC_ACQUIRE)) {
         return answer_wildcard_or_alias(answerer, backends, reply, query, map, tcp);
@@ -603,7 +605,7 @@ ALWAYS_INLINE enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer,
 }
 
 /* Buffer for an answer before compression; larger answers never compress enough for UDP. */
-#define WHOLE_BYTES 4096u
+#define UNCOMPRESSED_BYTES 4096u
 
 /* Retries a truncated answer with full name compression, to spare the client a retry over TCP. */
 static __attribute__((noinline, cold)) enum hm_dns_rcode
@@ -611,18 +613,18 @@ answer_shorter(struct hm_dns_answerer *answerer, const struct backends *backends
                struct hm_dns_reply *reply, const struct hm_dns_query *requested,
                const struct hm_dns_query *query, struct hm_bytes packet, enum hm_dns_rcode rcode)
 {
-    uint8_t messages[2][WHOLE_BYTES];
-    struct hm_dns_reply whole, shorter;
+    uint8_t messages[2][UNCOMPRESSED_BYTES];
+    struct hm_dns_reply uncompressed, compressed;
     unsigned number;
-    hm_dns_reply_begin(&whole, messages[0], WHOLE_BYTES, packet, requested);
-    hm_dns_reply_begin(&shorter, messages[1], WHOLE_BYTES, packet, requested);
-    shorter.limit = reply->limit;
-    enum hm_dns_rcode found = look_up(answerer, backends, &whole, query, false, &number);
-    if (whole.truncated || !hm_dns_reply_compress(&shorter, &whole, requested)) {
+    hm_dns_reply_begin(&uncompressed, messages[0], UNCOMPRESSED_BYTES, packet, requested);
+    hm_dns_reply_begin(&compressed, messages[1], UNCOMPRESSED_BYTES, packet, requested);
+    compressed.limit = reply->limit;
+    enum hm_dns_rcode found = look_up(answerer, backends, &uncompressed, query, false, &number);
+    if (uncompressed.truncated || !hm_dns_reply_compress(&compressed, &uncompressed, requested)) {
         return rcode;
     }
-    shorter.data = memcpy(reply->data, messages[1], shorter.size);
-    *reply = shorter;
+    compressed.data = memcpy(reply->data, messages[1], compressed.size);
+    *reply = compressed;
     return found;
 }
 

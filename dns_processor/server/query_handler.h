@@ -20,8 +20,9 @@ struct hm_dns_stream {
      * error, which closes the connection. */
     size_t (*next)(struct hm_dns_stream *stream, uint8_t *out);
     bool done; /* the last message was written */
-    /* Frees the stream, after the last message (`whole`), or when the connection ends early. */
-    void (*end)(struct hm_dns_stream *stream, bool whole);
+    /* Frees the stream, after the last message (`is_complete`), or when the connection ends early.
+     */
+    void (*end)(struct hm_dns_stream *stream, bool is_complete);
 };
 
 /* The client of a query. */

@@ -163,8 +163,8 @@ static void hand_out_sockets(struct hm_dns_server *server)
     }
     for (unsigned t = 0; t < server->udp_count; t++) {
         struct hm_dns_udp *udp = &server->udp[t];
-        size_t most = (HM_DNS_THREADS_MAX + server->udp_count - 1) / server->udp_count;
-        udp->fds = hm_resize(udp->fds, count * most, sizeof(int));
+        size_t max_threads = (HM_DNS_THREADS_MAX + server->udp_count - 1) / server->udp_count;
+        udp->fds = hm_resize(udp->fds, count * max_threads, sizeof(int));
         udp->fd_count = 0;
         for (size_t i = 0; i < count; i++) {
             const int *fds = server->listeners[i].udp;
@@ -297,7 +297,7 @@ static void forget_socket(struct hm_dns_server *server, int fd)
 /* Stops the threads, which answer queued queries and then close their UDP sockets. Later queries
  * wait for the next server if the sockets are handed over. Otherwise the kernel rejects them, so
  * that clients try another server immediately instead of timing out. */
-static void end_for_good(struct hm_dns_server *server)
+static void stop_permanently(struct hm_dns_server *server)
 {
     unsigned started = server->udp_started;
     for (size_t i = 0; i < server->listener_count && !hm_dns_handover_any(server->io); i++) {
@@ -316,7 +316,7 @@ static void end_for_good(struct hm_dns_server *server)
 
 void hm_dns_server_stop(struct hm_dns_server *server)
 {
-    end_for_good(server);
+    stop_permanently(server);
     for (size_t i = 0; i < server->listener_count; i++) {
         close_listener(&server->listeners[i]);
     }

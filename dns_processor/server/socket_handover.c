@@ -66,13 +66,13 @@ bool hm_dns_handover_any(const struct hm_module_io *io)
     return io && io->saved_name && io->saved_name(io->context, 0) != NULL;
 }
 
-static bool is_of(const char *kept, const struct hm_addr *addresses, size_t count)
+static bool is_of(const char *socket_name, const struct hm_addr *addresses, size_t count)
 {
     char name[NAME_BYTES];
     size_t i = 0;
     for (; i < count; i++) {
         name_of(&addresses[i], name);
-        if (strcmp(kept, name) == 0) {
+        if (strcmp(socket_name, name) == 0) {
             return true;
         }
     }
@@ -82,12 +82,14 @@ static bool is_of(const char *kept, const struct hm_addr *addresses, size_t coun
 void hm_dns_handover_drop_others(const struct hm_module_io *io, const struct hm_addr *addresses,
                                  size_t count)
 {
-    const char *kept;
-    for (size_t i = 0; io && io->saved_name && (kept = io->saved_name(io->context, i)) != NULL;) {
-        if (strncmp(kept, PREFIX, strlen(PREFIX)) != 0 || is_of(kept, addresses, count)) {
+    const char *socket_name;
+    for (size_t i = 0;
+         io && io->saved_name && (socket_name = io->saved_name(io->context, i)) != NULL;) {
+        if (strncmp(socket_name, PREFIX, strlen(PREFIX)) != 0 ||
+            is_of(socket_name, addresses, count)) {
             i++;
         } else {
-            io->drop_sockets(io->context, kept);
+            io->drop_sockets(io->context, socket_name);
             i = 0;
         }
     }

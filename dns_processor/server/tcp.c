@@ -74,10 +74,10 @@ static void mark_active(struct service *service, struct connection *connection, 
     connection->turn = ++service->turns;
 }
 
-static void end_stream(struct connection *connection, bool whole)
+static void end_stream(struct connection *connection, bool is_complete)
 {
     if (connection->stream) {
-        connection->stream->end(connection->stream, whole);
+        connection->stream->end(connection->stream, is_complete);
     }
     connection->stream = NULL;
 }

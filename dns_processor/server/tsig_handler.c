@@ -35,7 +35,7 @@ struct hm_dns_answered hm_dns_answer_with_tsig(struct hm_dns_answerer *answerer,
     size_t limit = hm_dns_answer_limit(answerer, &query, tcp);
     struct hm_dns_answered answered;
     /* Transfer requests with a bad signature go to the transferrer, which logs and refuses them. */
-    if (result == HM_DNS_TSIG_NONE || result == HM_DNS_TSIG_GOOD ||
+    if (result == HM_DNS_TSIG_NONE || result == HM_DNS_TSIG_VALID ||
         (result == HM_DNS_TSIG_BAD && hm_dns_query_is_transfer(&query))) {
         struct hm_dns_client signer = client ? *client : (struct hm_dns_client){.tcp = tcp};
         signer.is_verified = true;

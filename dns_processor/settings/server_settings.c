@@ -137,8 +137,8 @@ static void read_zones(const struct hm_conf_node *section, struct hm_dns_setting
 static unsigned count_processors(void)
 {
     long count = sysconf(_SC_NPROCESSORS_ONLN);
-    long most = HM_DNS_THREADS_MAX;
-    return count < 1 ? 1 : (unsigned)(count < most ? count : most);
+    long max_threads = HM_DNS_THREADS_MAX;
+    return count < 1 ? 1 : (unsigned)(count < max_threads ? count : max_threads);
 }
 
 void hm_dns_settings_read(const struct hm_conf_node *section, const struct hm_conf_node *root,

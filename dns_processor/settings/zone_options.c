@@ -58,8 +58,8 @@ static void read_sources(const struct hm_conf_node *zone, struct hm_buf *value,
          * `file`. */
         const char *word = at->schema ? "records" : at->text;
         const char *kind = at->schema ? "file" : at->text;
-        bool beside = own && strcmp(word, "records") == 0 && strcmp(kind, own) != 0;
-        if (!beside) {
+        bool is_supplement = own && strcmp(word, "records") == 0 && strcmp(kind, own) != 0;
+        if (!is_supplement) {
             hm_buf_printf(value, "%s%s", value->size ? " " : "", word);
         }
         own = strcmp(word, "records") == 0 ? kind : own;

@@ -236,13 +236,13 @@ bool hm_dns_name_address(const struct hm_dns_name *name, struct hm_addr *out)
     for (size_t k = 0; k < 2; k++) {
         struct hm_addr addr = {.family = kinds[k].family};
         size_t at = 0;
-        bool good = true;
-        for (unsigned i = kinds[k].labels; i-- > 0 && good;) {
+        bool is_valid = true;
+        for (unsigned i = kinds[k].labels; i-- > 0 && is_valid;) {
             char label[4] = "";
             char *end = label;
             uint8_t size = name->wire[at];
-            good = size > 0 && size < sizeof label && at + 1 + size < name->size;
-            if (good) {
+            is_valid = size > 0 && size < sizeof label && at + 1 + size < name->size;
+            if (is_valid) {
                 memcpy(label, name->wire + at + 1, size);
                 unsigned long value = strtoul(label, &end, kinds[k].base);
                 uint8_t *byte = &addr.ip[addr.family == 4 ? i : i / 2];
@@ -252,7 +252,7 @@ bool hm_dns_name_address(const struct hm_dns_name *name, struct hm_addr *out)
         }
         struct hm_dns_name again =
             hm_dns_name_reverse(&addr, 8 * (unsigned)hm_addr_ip_bytes(&addr));
-        if (good && hm_dns_name_equal(&again, name)) {
+        if (is_valid && hm_dns_name_equal(&again, name)) {
             *out = addr;
             return true;
         }

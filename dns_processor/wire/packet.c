@@ -56,17 +56,17 @@ static void copy_lower(uint8_t *to, const uint8_t *from, size_t size)
 static bool question_name(struct hm_bytes packet, struct hm_dns_query *query, size_t *end)
 {
     const uint8_t *name = packet.data + HM_DNS_HEADER_SIZE;
-    size_t most = hm_min(packet.size - HM_DNS_HEADER_SIZE, HM_DNS_NAME_MAX);
+    size_t max_length = hm_min(packet.size - HM_DNS_HEADER_SIZE, HM_DNS_NAME_MAX);
     size_t at = 0;
-    while (at < most && name[at] != 0) {
+    while (at < max_length && name[at] != 0) {
         size_t next = at + 1U + name[at];
-        if (name[at] > HM_DNS_LABEL_MAX || next >= most) {
+        if (name[at] > HM_DNS_LABEL_MAX || next >= max_length) {
             return false;
         }
         query->label_at[query->label_count++] = (uint8_t)at;
         at = next;
     }
-    if (most == 0) {
+    if (max_length == 0) {
         return false;
     }
     copy_lower(query->name.wire, name, at + 1);

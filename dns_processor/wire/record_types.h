@@ -40,7 +40,7 @@ static inline size_t hm_dns_field_size(char part)
 const struct hm_dns_record_type *hm_dns_type_find(uint16_t number);
 
 /* Returns true if the table fully describes the RDATA, without a `*` field. */
-static inline bool hm_dns_type_is_whole(const struct hm_dns_record_type *type)
+static inline bool hm_dns_type_is_fully_described(const struct hm_dns_record_type *type)
 {
     return type && type->parts[0] && !strchr(type->parts, '*');
 }

@@ -211,7 +211,7 @@ static bool read_signature(struct hm_bytes message, size_t at, struct signature 
 }
 
 /* Finds the TSIG record, which must be the last record and the only TSIG record. Returns
- * HM_DNS_TSIG_GOOD if it is found, without verifying it. */
+ * HM_DNS_TSIG_VALID if it is found, without verifying it. */
 static enum hm_dns_tsig_result find_signature(struct hm_bytes message, struct signature *out)
 {
     if (message.size < HM_DNS_HEADER_SIZE) {
@@ -242,7 +242,7 @@ static enum hm_dns_tsig_result find_signature(struct hm_bytes message, struct si
         if (hm_dns_get16(record) == HM_DNS_TSIG) {
             return left == 1 && additional > 0 && at == message.size &&
                            read_signature(message, start, out)
-                       ? HM_DNS_TSIG_GOOD
+                       ? HM_DNS_TSIG_VALID
                        : HM_DNS_TSIG_MALFORMED;
         }
     }
@@ -282,7 +282,7 @@ static enum hm_dns_tsig_result verify_signature(struct hm_dns_tsig *tsig, const 
     uint64_t apart = now > signature->time ? now - signature->time : signature->time - now;
     return apart > hm_min(signature->fudge, HM_DNS_TSIG_FUDGE_MAX)
                ? set_tsig_error(tsig, HM_DNS_TSIG_BADTIME)
-               : HM_DNS_TSIG_GOOD;
+               : HM_DNS_TSIG_VALID;
 }
 
 /* Removes the signature from the message. */
@@ -298,7 +298,7 @@ enum hm_dns_tsig_result hm_dns_tsig_verify_request(uint8_t *message, size_t *siz
 {
     struct signature signature;
     enum hm_dns_tsig_result result = find_signature((struct hm_bytes){message, *size}, &signature);
-    if (result != HM_DNS_TSIG_GOOD) {
+    if (result != HM_DNS_TSIG_VALID) {
         return result;
     }
     cut_signature(message, size, &signature);
@@ -350,7 +350,7 @@ enum hm_dns_tsig_result hm_dns_tsig_verify_answer(struct hm_dns_tsig *tsig, uint
     }
     result = verify_signature(tsig, message, &signature, now);
     tsig->continues = true;
-    if (result == HM_DNS_TSIG_GOOD && signature.error != 0) {
+    if (result == HM_DNS_TSIG_VALID && signature.error != 0) {
         if (signature.other.size == TIME_BYTES) { /* with BADTIME: the time of the peer's clock */
             tsig->peer_time = get_time(signature.other.data);
         }

@@ -57,7 +57,7 @@ struct hm_dns_tsig {
 
 enum hm_dns_tsig_result {
     HM_DNS_TSIG_NONE,      /* the message has no signature */
-    HM_DNS_TSIG_GOOD,      /* the signature is valid */
+    HM_DNS_TSIG_VALID,     /* the signature is valid */
     HM_DNS_TSIG_BAD,       /* the signature is invalid: answer NOTAUTH, with `error` */
     HM_DNS_TSIG_MALFORMED, /* the signature record is malformed: answer FORMERR */
 };
@@ -68,13 +68,13 @@ typedef bool hm_dns_tsig_find(void *context, const struct hm_dns_name *name,
 
 /* Verifies the signature of a request, and removes it from the message: `size` and ARCOUNT become
  * those before it was signed. The id stays as received, because the answer needs it. `now`: Unix
- * seconds. Sets `out` for HM_DNS_TSIG_GOOD and HM_DNS_TSIG_BAD. */
+ * seconds. Sets `out` for HM_DNS_TSIG_VALID and HM_DNS_TSIG_BAD. */
 enum hm_dns_tsig_result hm_dns_tsig_verify_request(uint8_t *message, size_t *size, uint64_t now,
                                                    hm_dns_tsig_find *find, void *context,
                                                    struct hm_dns_tsig *out);
 /* Verifies an answer to a request that `tsig` has signed. In an answer of several messages, up to
  * 99 in a row may be unsigned: they are HM_DNS_TSIG_NONE, and covered by the next signature. So
- * they are verified only when a later message is HM_DNS_TSIG_GOOD, as the last message must be. */
+ * they are verified only when a later message is HM_DNS_TSIG_VALID, as the last message must be. */
 enum hm_dns_tsig_result hm_dns_tsig_verify_answer(struct hm_dns_tsig *tsig, uint8_t *message,
                                                   size_t *size, uint64_t now);
 

@@ -48,12 +48,12 @@ static bool next_check(const struct hm_http_instance *service, uint32_t *at,
 /* ---- as JSON ---- */
 
 /* Returns the check states that `host` reported, or NULL. */
-static const struct hm_checks_reply *states_of(const struct hm_http_failing_checks *requesting,
+static const struct hm_checks_reply *states_of(const struct hm_http_failing_checks *failing_checks,
                                                const struct hm_name *host)
 {
     const struct hm_name *found =
-        HM_FIND(requesting->hosts, requesting->count, one, hm_name_equal(one, host));
-    return found ? &requesting->states[found - requesting->hosts] : NULL;
+        HM_FIND(failing_checks->hosts, failing_checks->count, one, hm_name_equal(one, host));
+    return found ? &failing_checks->states[found - failing_checks->hosts] : NULL;
 }
 
 /* Strips the "ID: " prefix from a check's output. Output without a prefix belongs to the check

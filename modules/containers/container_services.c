@@ -42,12 +42,12 @@ bool hm_container_is_labelled(const json_t *labels)
  * in a problem report a semicolon introduces the suggested fix. */
 static const char *keep_plain(struct hm_arena *arena, const char *text, size_t size)
 {
-    char *kept = hm_arena_text(arena, text, hm_min(size, WHY_BYTES_MAX));
-    hm_utf8_make_plain(kept, strlen(kept));
-    for (char *at = kept; (at = strchr(at, ';'));) {
+    char *copy = hm_arena_text(arena, text, hm_min(size, WHY_BYTES_MAX));
+    hm_utf8_make_plain(copy, strlen(copy));
+    for (char *at = copy; (at = strchr(at, ';'));) {
         *at = ',';
     }
-    return kept;
+    return copy;
 }
 
 static bool is_number(const char *word)

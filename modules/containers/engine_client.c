@@ -218,9 +218,9 @@ static void read_events(struct reader *reader)
     const char *text = hm_buf_text(&reader->event_bytes);
     const char *end = strrchr(text, '\n');
     size_t size = end ? (size_t)(end + 1 - text) : 0;
-    struct hm_bytes whole = {reader->event_bytes.data, size};
+    struct hm_bytes event_json = {reader->event_bytes.data, size};
     struct hm_bytes line;
-    while (hm_text_line(&whole, &line)) { /* HTTP header lines are not JSON, and are ignored */
+    while (hm_text_line(&event_json, &line)) { /* HTTP header lines are not JSON, and are ignored */
         json_auto_t *event = json_loadb((const char *)line.data, line.size, 0, NULL);
         handle_event(reader, event);
     }

@@ -161,7 +161,7 @@ static int make_backup(struct making *making)
 {
     int code = EXIT_OK;
     making->writer.next.local = hm_given_option(making->given, KEY_LOCAL) != NULL;
-    while (code == EXIT_OK && !making->writer.is_whole) {
+    while (code == EXIT_OK && !making->writer.is_complete) {
         code = copy_piece(making);
     }
     code = close_output(&making->output, code);

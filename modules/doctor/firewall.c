@@ -146,8 +146,8 @@ static bool fix_nftables(struct hm_doctor *doctor, const char *protocol, uint16_
     static const char *const list[] = {"nft", "-j", "list", "ruleset", NULL};
     HM_LOCAL(hm_buf, text);
     read_output(list, &text);
-    json_auto_t *whole = json_loads(hm_buf_text(&text), 0, NULL);
-    const json_t *rules = json_object_get(whole, "nftables");
+    json_auto_t *ruleset = json_loads(hm_buf_text(&text), 0, NULL);
+    const json_t *rules = json_object_get(ruleset, "nftables");
     size_t i;
     const json_t *item;
     bool fixed = false;

@@ -18,23 +18,24 @@ static void check_tunnel(struct hm_doctor *doctor)
     const struct hm_addr own = hm_doctor_address(doctor);
     struct hm_link_addr links[HM_ROUTE_LINK_ADDRS_MAX];
     size_t count = hm_route_link_addrs(links);
-    const struct hm_link_addr *beside = NULL;
+    const struct hm_link_addr *other_link = NULL;
     bool is_tunnel = false;
     struct hm_addr route;
     for (size_t i = 0; i < count; i++) {
         is_tunnel |= links[i].tunnel && hm_addr_same_ip(&links[i].addr, &own);
-        if (!beside && !links[i].tunnel && !links[i].spare && links[i].addr.family == own.family) {
-            beside = &links[i];
+        if (!other_link && !links[i].tunnel && !links[i].spare &&
+            links[i].addr.family == own.family) {
+            other_link = &links[i];
         }
     }
-    if (is_tunnel && beside && hm_route_default_source(own.family, &route) &&
+    if (is_tunnel && other_link && hm_route_default_source(own.family, &route) &&
         hm_addr_same_ip(&route, &own)) {
         hm_doctor_note(doctor,
                        "this node advertises %s, the address of a tunnel that carries the default "
                        "route. If the other nodes are in the same network as %s, set `advertise: "
                        "%s` in %s and restart the node",
-                       HM_IP_TEXT(&own), HM_IP_TEXT(&beside->addr), HM_IP_TEXT(&beside->addr),
-                       doctor->file);
+                       HM_IP_TEXT(&own), HM_IP_TEXT(&other_link->addr),
+                       HM_IP_TEXT(&other_link->addr), doctor->file);
     }
 }
 

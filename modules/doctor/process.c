@@ -114,14 +114,14 @@ void hm_check_enabled(struct hm_doctor *doctor)
 static bool find_newer(const struct hm_doctor *doctor, uint64_t read_ms, char newer[PATH_MAX])
 {
     HM_LOCAL(hm_buf, pattern);
-    HM_AUTO(globfree) glob_t beside = {0};
+    HM_AUTO(globfree) glob_t drop_ins = {0};
     bool found = false;
     hm_settings_directory(doctor->file, newer);
-    hm_buf_printf(&pattern, "%s/" HM_SETTINGS_BESIDE, newer);
-    glob(hm_buf_text(&pattern), 0, NULL, &beside);
-    for (size_t i = 0; i <= beside.gl_pathc && !found; i++) {
+    hm_buf_printf(&pattern, "%s/" HM_SETTINGS_DROP_IN_PATTERN, newer);
+    glob(hm_buf_text(&pattern), 0, NULL, &drop_ins);
+    for (size_t i = 0; i <= drop_ins.gl_pathc && !found; i++) {
         struct stat about;
-        snprintf(newer, PATH_MAX, "%s", i ? beside.gl_pathv[i - 1] : doctor->file);
+        snprintf(newer, PATH_MAX, "%s", i ? drop_ins.gl_pathv[i - 1] : doctor->file);
         found = stat(newer, &about) == 0 &&
                 (uint64_t)about.st_mtim.tv_sec * 1000 + (uint64_t)about.st_mtim.tv_nsec / 1000000 >
                     read_ms;
@@ -187,18 +187,18 @@ void hm_check_restart(struct hm_doctor *doctor)
 void hm_check_descriptors(struct hm_doctor *doctor)
 {
     HM_LOCAL(hm_buf, limits);
-    unsigned long most = 0;
+    unsigned long max_files = 0;
     if (!doctor->pid) {
         return;
     }
     (void)hm_text_read_proc(doctor->pid, "limits", &limits);
     const char *line = strstr(hm_buf_text(&limits), "Max open files");
-    if (line && sscanf(line + strlen("Max open files"), "%lu", &most) == 1 &&
-        most < DESCRIPTORS_LEAST) {
+    if (line && sscanf(line + strlen("Max open files"), "%lu", &max_files) == 1 &&
+        max_files < DESCRIPTORS_LEAST) {
         hm_doctor_problem(doctor,
                           "the open file limit of the node (pid %d) is only %lu; the node needs a "
                           "file descriptor for each peer and client",
-                          doctor->pid, most);
+                          doctor->pid, max_files);
         if (*doctor->unit) {
             hm_doctor_fix(
                 doctor,

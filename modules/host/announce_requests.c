@@ -255,12 +255,12 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
         explain_holder(declared, "remove it from that file and reload, or drain it", &why);
         return refuse(host, request, HM_DENIED, "%s", hm_buf_text(&why));
     }
-    bool kept = false;
+    bool has_persistent = false;
     struct hm_addr addr = {0};
     for (size_t i = services->count; i > 0; i--) {
         struct hm_host_service *own = services->items[i - 1];
         if (!is_fixed(own) && hm_host_is_selected(host, own, requested)) {
-            kept = kept || own->expires == HM_NEVER;
+            has_persistent = has_persistent || own->expires == HM_NEVER;
             /* Record the address if only one instance is withdrawn. */
             addr = announced == 1 ? hm_host_addr(host, &own->service) : addr;
             hm_host_set_drained(host, own, host->drain_all);
@@ -268,7 +268,7 @@ static enum hm_status handle_withdraw(struct hm_host *host, const struct hm_host
             hm_host_service_free(own);
         }
     }
-    if (kept) {
+    if (has_persistent) {
         hm_host_keep(host);
     }
     return publish_change(host, request, &requested->service, &addr, requested->timeout_ms);

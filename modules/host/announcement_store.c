@@ -9,24 +9,24 @@
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 
-#define KEPT            "announcements"
-#define SAVED_TEMPORARY "temporary"
+#define ANNOUNCEMENTS_FILE "announcements"
+#define SAVED_TEMPORARY    "temporary"
 
 void hm_host_keep(struct hm_host *host)
 {
     const struct hm_host_services *services = &host->settings.services;
     struct hm_message message = HM_MSG(node_announcements);
-    struct hm_node_announcements *kept = &message.node_announcements;
-    kept->services = hm_alloc(services->count + 1, sizeof *kept->services);
+    struct hm_node_announcements *saved = &message.node_announcements;
+    saved->services = hm_alloc(services->count + 1, sizeof *saved->services);
     for (size_t i = 0; i < services->count; i++) {
         const struct hm_host_service *own = services->items[i];
         if (!own->place && own->expires == HM_NEVER) {
-            kept->services[kept->services_count] = own->service;
-            kept->services[kept->services_count++].draining = false;
+            saved->services[saved->services_count] = own->service;
+            saved->services[saved->services_count++].draining = false;
         }
     }
-    hm_host_store(host, KEPT, &message, &host->announced);
-    hm_free(kept->services);
+    hm_host_store(host, ANNOUNCEMENTS_FILE, &message, &host->announced);
+    hm_free(saved->services);
 }
 
 bool hm_host_continue(struct hm_host *host, struct hm_host_service *own)
@@ -56,7 +56,7 @@ bool hm_host_continue(struct hm_host *host, struct hm_host_service *own)
 
 enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf *error)
 {
-    struct hm_bytes bytes = hm_module_load_file(host->ctx, KEPT);
+    struct hm_bytes bytes = hm_module_load_file(host->ctx, ANNOUNCEMENTS_FILE);
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     bool replaced = false;
@@ -64,7 +64,7 @@ enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf 
         return HM_OK;
     }
     if (hm_message_decode_only(bytes, HM_MSG_node_announcements, &arena, &message) != HM_OK) {
-        hm_buf_append_text(error, "the saved service registrations (file host-" KEPT
+        hm_buf_append_text(error, "the saved service registrations (file host-" ANNOUNCEMENTS_FILE
                                   ") are corrupt; remove the file and announce the services again");
         return HM_DAMAGED;
     }
@@ -82,19 +82,19 @@ bool hm_host_expire(struct hm_host *host, hm_ms now)
 {
     struct hm_host_services *services = &host->settings.services;
     bool changed = false;
-    bool kept = false;
+    bool has_persistent = false;
     for (size_t i = services->count; i > 0; i--) {
         struct hm_host_service *own = services->items[i - 1];
         if (own->expires <= now || hm_check_is_gone(own->check, now)) {
             hm_module_log(host->ctx, HM_LOG_WARN, "announcement expired", "service=%s port=%u",
                           own->service.name.text, own->service.port);
-            kept = kept || own->expires == HM_NEVER;
+            has_persistent = has_persistent || own->expires == HM_NEVER;
             hm_host_services_take(services, own);
             hm_host_service_free(own);
             changed = true;
         }
     }
-    if (kept) {
+    if (has_persistent) {
         hm_host_keep(host);
     }
     return changed;
@@ -104,25 +104,25 @@ void hm_host_keep_temporary(struct hm_host *host)
 {
     const struct hm_host_services *services = &host->settings.services;
     struct hm_message message = HM_MSG(node_temporary);
-    struct hm_node_temporary *kept = &message.node_temporary;
-    kept->joined = hm_module_join_index(host->ctx);
-    kept->boot = hm_module_boot(host->ctx);
-    if (host->undecided || kept->joined == 0) {
+    struct hm_node_temporary *saved = &message.node_temporary;
+    saved->joined = hm_module_join_index(host->ctx);
+    saved->boot = hm_module_boot(host->ctx);
+    if (host->undecided || saved->joined == 0) {
         return;
     }
-    kept->services = hm_alloc(services->count + 1, sizeof *kept->services);
+    saved->services = hm_alloc(services->count + 1, sizeof *saved->services);
     for (size_t i = 0; i < services->count; i++) {
         if (services->items[i]->ttl_s) {
-            struct hm_temporary_service *one = &kept->services[kept->services_count++];
+            struct hm_temporary_service *one = &saved->services[saved->services_count++];
             *one = (struct hm_temporary_service){services->items[i]->service,
                                                  services->items[i]->ttl_s};
             one->service.draining = false;
         }
     }
-    if (kept->services_count > 0 || host->temporary.size > 0) {
+    if (saved->services_count > 0 || host->temporary.size > 0) {
         hm_host_store(host, SAVED_TEMPORARY, &message, &host->temporary);
     }
-    hm_free(kept->services);
+    hm_free(saved->services);
 }
 
 void hm_host_recall_temporary(struct hm_host *host)
@@ -146,10 +146,10 @@ void hm_host_restore_temporary(struct hm_host *host, uint64_t joined)
                   message.node_temporary.joined == joined &&
                   message.node_temporary.boot == hm_module_previous_boot(host->ctx);
     for (uint32_t i = 0; counts && i < message.node_temporary.services_count; i++) {
-        const struct hm_temporary_service *kept = &message.node_temporary.services[i];
-        struct hm_host_service *own = hm_host_service_new(&kept->service, NULL, NULL);
-        own->ttl_s = kept->ttl_s;
-        own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)kept->ttl_s;
+        const struct hm_temporary_service *saved = &message.node_temporary.services[i];
+        struct hm_host_service *own = hm_host_service_new(&saved->service, NULL, NULL);
+        own->ttl_s = saved->ttl_s;
+        own->expires = hm_module_now(host->ctx) + 1000 * (hm_ms)saved->ttl_s;
         hm_host_carry_over(host, NULL, own);
         hm_host_continue(host, own);
     }

@@ -9,10 +9,11 @@ static bool read_status(struct hm_http_answer *answer)
 {
     char digits[4] = "";
     char end[2];
-    bool good = sscanf(answer->line, "HTTP/1.%*1[0-9]%*1[ ]%3[0-9]%1[ \r\n]", digits, end) == 2 &&
-                strlen(digits) == 3 && digits[0] != '0';
-    answer->status = good ? (uint16_t)strtoul(digits, NULL, 10) : 0;
-    return good;
+    bool is_valid =
+        sscanf(answer->line, "HTTP/1.%*1[0-9]%*1[ ]%3[0-9]%1[ \r\n]", digits, end) == 2 &&
+        strlen(digits) == 3 && digits[0] != '0';
+    answer->status = is_valid ? (uint16_t)strtoul(digits, NULL, 10) : 0;
+    return is_valid;
 }
 
 static enum hm_http_progress read_byte(struct hm_http_answer *answer, char byte)

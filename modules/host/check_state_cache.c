@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#define KEPT "passed"
+#define PASSED_CHECKS_FILE "passed"
 
 void hm_host_store(struct hm_host *host, const char *file, const struct hm_message *message,
                    struct hm_buf *stored)
@@ -59,7 +59,7 @@ void hm_host_keep_passed(struct hm_host *host)
                 key_of(host, own, hm_check_health(own->check)), own->service.port};
         }
     }
-    hm_host_store(host, KEPT, &message, &host->passed);
+    hm_host_store(host, PASSED_CHECKS_FILE, &message, &host->passed);
     hm_free(passed->services);
 }
 
@@ -77,9 +77,9 @@ static void presume_passed(struct hm_host *host, uint64_t joined)
         enum hm_health before = HM_HEALTH_UNKNOWN;
         for (enum hm_health one = HM_HEALTH_PASSING; one <= HM_HEALTH_FAILING; one++) {
             struct hm_name key = key_of(host, own, one);
-            bool is_it =
-                HM_FIND(passed->services, passed->services_count, kept,
-                        kept->port == own->service.port && hm_name_equal_nocase(&kept->name, &key));
+            bool is_it = HM_FIND(passed->services, passed->services_count, saved,
+                                 saved->port == own->service.port &&
+                                     hm_name_equal_nocase(&saved->name, &key));
             before = is_it ? one : before;
         }
         if (before && own->service.checked && joined == 0) {
@@ -92,7 +92,7 @@ static void presume_passed(struct hm_host *host, uint64_t joined)
 
 void hm_host_recall_passed(struct hm_host *host)
 {
-    struct hm_bytes bytes = hm_module_load_file(host->ctx, KEPT);
+    struct hm_bytes bytes = hm_module_load_file(host->ctx, PASSED_CHECKS_FILE);
     FILE *start = fopen("/proc/sys/kernel/random/boot_id", "re");
     if (start) {
         (void)!fread(&host->machine_start, sizeof host->machine_start, 1, start);

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define KEPT "drained"
+#define DRAINED_FILE "drained"
 
 /* Finds a service among those whose state differs from `drain_all`. NULL: it is not there. */
 static struct hm_drained_service *find_exception(const struct hm_host *host,
@@ -42,7 +42,7 @@ static void keep_drains(struct hm_host *host)
                .exceptions_count = host->exceptions_count);
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &message);
-    hm_module_save_file(host->ctx, KEPT, hm_buf_view(&bytes));
+    hm_module_save_file(host->ctx, DRAINED_FILE, hm_buf_view(&bytes));
 }
 
 void hm_host_drain_all(struct hm_host *host, bool draining, bool keeps)
@@ -88,7 +88,7 @@ void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *na
 
 void hm_host_recall_drains(struct hm_host *host)
 {
-    struct hm_bytes bytes = hm_module_load_file(host->ctx, KEPT);
+    struct hm_bytes bytes = hm_module_load_file(host->ctx, DRAINED_FILE);
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     if (hm_message_decode_only(bytes, HM_MSG_node_drained, &arena, &message) == HM_OK) {

@@ -254,8 +254,8 @@ static void handle_rejections(struct hm_module_ctx *ctx, struct hm_bytes refusal
         message.refusals = (struct hm_refusals){0};
     }
     HM_EACH(message.refusals.refusals, message.refusals.refusals_count, one) {
-        changed |= hm_host_services_add_vhosts(&host->settings.services, &one->service, one->kept,
-                                               one->kept_count);
+        changed |= hm_host_services_add_vhosts(&host->settings.services, &one->service,
+                                               one->retained, one->retained_count);
     }
     if (changed) {
         hm_host_keep(host);

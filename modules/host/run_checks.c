@@ -67,9 +67,9 @@ static void collect_output(pid_t pid, int output, int connection)
         bool ended = wait[ENDED].revents;
         char piece[4096];
         ssize_t got = read(output, piece, sizeof piece);
-        size_t kept = hm_min((size_t)(got > 0 ? got : 0), sizeof end.output_text - 1 - size);
-        memcpy(end.output_text + size, piece, kept);
-        size += kept;
+        size_t copy_size = hm_min((size_t)(got > 0 ? got : 0), sizeof end.output_text - 1 - size);
+        memcpy(end.output_text + size, piece, copy_size);
+        size += copy_size;
         wait[OUTPUT].fd = got == 0 ? -1 : output;
         if (ended) {
             waitpid(pid, &end.status, 0);

@@ -103,15 +103,15 @@ static void read_site_settings(const struct hm_conf_node *node, struct hm_servic
     }
 }
 
-static void read_vhosts(const struct hm_conf_node *node, struct hm_domain *out, uint32_t most,
+static void read_vhosts(const struct hm_conf_node *node, struct hm_domain *out, uint32_t capacity,
                         uint32_t *count, struct hm_conf_errors *errors)
 {
     for (const struct hm_conf_node *item = hm_conf_first(node, "vhosts"); item; item = item->next) {
-        if (*count == most) {
+        if (*count == capacity) {
             hm_conf_error(
                 errors, &item->origin,
                 "a service can have at most %u vhosts; remove this entry and the following entries",
-                most);
+                capacity);
             return;
         }
         out[(*count)++].name = hm_bytes_of_text(item->text);
@@ -121,8 +121,8 @@ static void read_vhosts(const struct hm_conf_node *node, struct hm_domain *out, 
 /* Converts a configured weight to the one in messages, where the default is 100. */
 static uint16_t weight_of(int64_t weight)
 {
-    int64_t most = UINT16_MAX / HM_HOST_WEIGHT_DEFAULT;
-    return (uint16_t)((weight < most ? weight : most) * HM_HOST_WEIGHT_DEFAULT);
+    int64_t max_weight = UINT16_MAX / HM_HOST_WEIGHT_DEFAULT;
+    return (uint16_t)((weight < max_weight ? weight : max_weight) * HM_HOST_WEIGHT_DEFAULT);
 }
 
 static void read_service(const struct hm_conf_node *node, struct hm_host_services *services,

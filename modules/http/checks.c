@@ -9,68 +9,72 @@
 /* Cache lifetime of check output, which can change without a change of the cluster state. */
 #define OUTPUTS_MS 2000u
 
-static bool is_requested(const struct hm_http_failing_checks *requesting,
+static bool is_requested(const struct hm_http_failing_checks *failing_checks,
                          const struct hm_name *host)
 {
-    return requesting->count == HM_HTTP_CHECK_HOSTS_MAX ||
-           HM_FIND(requesting->hosts, requesting->count, requested, hm_name_equal(requested, host));
+    return failing_checks->count == HM_HTTP_CHECK_HOSTS_MAX ||
+           HM_FIND(failing_checks->hosts, failing_checks->count, requested,
+                   hm_name_equal(requested, host));
 }
 
 static void choose_hosts(struct hm_http_call *call, const struct hm_instances_reply *reply,
                          bool wants_outputs)
 {
-    struct hm_http_failing_checks *requesting = hm_arena_alloc(&call->arena, 1, sizeof *requesting);
+    struct hm_http_failing_checks *failing_checks =
+        hm_arena_alloc(&call->arena, 1, sizeof *failing_checks);
     for (uint32_t i = 0; i < reply->instances_count && wants_outputs; i++) {
         const struct hm_instance_view *instance = &reply->instances[i];
-        if (!instance->passing && !is_requested(requesting, &instance->host)) {
-            requesting->hosts[requesting->count++] = instance->host;
+        if (!instance->passing && !is_requested(failing_checks, &instance->host)) {
+            failing_checks->hosts[failing_checks->count++] = instance->host;
         }
     }
-    call->own = requesting;
+    call->own = failing_checks;
     struct hm_http_shared *shared = &call->api->shared[call->versioned];
-    if (requesting->count && !shared->ends_at) {
+    if (failing_checks->count && !shared->ends_at) {
         shared->ends_at = hm_now_ms() + OUTPUTS_MS;
     }
 }
 
 static void keep_states(struct hm_http_call *call, const struct hm_checks_reply *reply)
 {
-    struct hm_http_failing_checks *requesting = call->own;
-    struct hm_checks_reply *kept = &requesting->states[requesting->next - 1];
-    kept->checks = hm_arena_alloc(&call->arena, reply->checks_count, sizeof *kept->checks);
+    struct hm_http_failing_checks *failing_checks = call->own;
+    struct hm_checks_reply *saved_reply = &failing_checks->states[failing_checks->next - 1];
+    saved_reply->checks =
+        hm_arena_alloc(&call->arena, reply->checks_count, sizeof *saved_reply->checks);
     for (uint32_t i = 0; i < reply->checks_count; i++) {
-        kept->checks[i] = reply->checks[i];
-        kept->checks[i].why = hm_arena_copy(&call->arena, reply->checks[i].why);
+        saved_reply->checks[i] = reply->checks[i];
+        saved_reply->checks[i].why = hm_arena_copy(&call->arena, reply->checks[i].why);
     }
-    kept->checks_count = reply->checks_count;
+    saved_reply->checks_count = reply->checks_count;
 }
 
 bool hm_http_query_checks(struct hm_http_call *call, const struct hm_message *reply,
                           const struct hm_message *query, bool wants_outputs)
 {
-    struct hm_http_failing_checks *requesting = call->own;
+    struct hm_http_failing_checks *failing_checks = call->own;
     if (!reply) {
         hm_http_query(call, query, 0);
         return false;
     }
     bool is_unknown = reply->kind == HM_MSG_instances_reply && /* a service that is not there: [] */
                       reply->instances_reply.status == HM_NOT_FOUND;
-    bool is_of_host = requesting && requesting->is_at_host;
+    bool is_of_host = failing_checks && failing_checks->is_at_host;
     if (!is_of_host && !is_unknown && hm_http_refused(call, reply, HM_MSG_instances_reply)) {
         return false;
     }
-    if (!requesting) {
+    if (!failing_checks) {
         choose_hosts(call, &reply->instances_reply, wants_outputs);
-        requesting = call->own;
+        failing_checks = call->own;
     } else if (reply->kind == HM_MSG_checks_reply) {
         keep_states(call, &reply->checks_reply);
     } else if (is_of_host) {
-        requesting->next = requesting->count; /* a host timed out: the others may take as long */
+        failing_checks->next =
+            failing_checks->count; /* a host timed out: the others may take as long */
     }
-    requesting->is_at_host = requesting->next < requesting->count;
-    if (requesting->is_at_host) {
+    failing_checks->is_at_host = failing_checks->next < failing_checks->count;
+    if (failing_checks->is_at_host) {
         hm_http_query(call,
-                      &HM_MSG(checks_query, .host = requesting->hosts[requesting->next++],
+                      &HM_MSG(checks_query, .host = failing_checks->hosts[failing_checks->next++],
                               .service = query->instances_query.service),
                       0);
         return false;

@@ -142,7 +142,8 @@ static void request_next_events(struct hm_http_feed *feed)
     uint32_t wait_ms = feed->caught_up ? WAIT_MS : 0;
     struct hm_message message = HM_MSG(members_query, .all = true);
     if (feed->knows_members) {
-        message = HM_MSG(events_query, .from = feed->next, .most = PAGE_EVENTS, .wait_ms = wait_ms);
+        message =
+            HM_MSG(events_query, .from = feed->next, .max_count = PAGE_EVENTS, .wait_ms = wait_ms);
     }
     HM_LOCAL(hm_buf, body);
     hm_message_encode(&body, &message);
@@ -254,10 +255,10 @@ static bool goes_on(struct hm_http_event_stream *stream)
            (!knows_last || event_at(feed, stream->next - 1)->epoch == stream->seen);
 }
 
-static size_t write_note(struct hm_http_event_stream *stream, char *out, size_t most)
+static size_t write_note(struct hm_http_event_stream *stream, char *out, size_t capacity)
 {
     size_t left = stream->note.size - stream->note_sent;
-    size_t size = left < most ? left : most;
+    size_t size = left < capacity ? left : capacity;
     if (size) {
         memcpy(out, stream->note.data + stream->note_sent, size);
     }
@@ -285,14 +286,14 @@ static void reset_stream(struct hm_http_event_stream *stream)
                   (unsigned long long)feed->next);
 }
 
-static size_t write_events(struct hm_http_event_stream *stream, char *out, size_t most)
+static size_t write_events(struct hm_http_event_stream *stream, char *out, size_t capacity)
 {
     const struct hm_http_feed *feed = stream->feed;
     size_t size = 0;
-    while (stream->next < feed->next && size < most) {
+    while (stream->next < feed->next && size < capacity) {
         const struct hm_http_event *event = event_at(feed, stream->next);
         size_t left = includes_event(stream, event) ? event->frame.size - stream->offset : 0;
-        size_t part = left < most - size ? left : most - size;
+        size_t part = left < capacity - size ? left : capacity - size;
         if (part) {
             memcpy(out + size, event->frame.data + stream->offset, part);
         }
@@ -307,7 +308,7 @@ static size_t write_events(struct hm_http_event_stream *stream, char *out, size_
     return size;
 }
 
-static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t most)
+static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t capacity)
 {
     struct hm_http_call *call = request->user;
     struct hm_http_event_stream *stream = call->own;
@@ -321,19 +322,19 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t mo
         hm_buf_append_text(&stream->note, "id:\nevent: reset\ndata: {}\n\n");
         stream->is_reported = true;
     }
-    size_t size = write_note(stream, out, most);
+    size_t size = write_note(stream, out, capacity);
     if (ends) {
         return size ? (ssize_t)size : -1;
     }
     if (size == 0 && feed->caught_up) {
         stream->next = stream->next ? stream->next : feed->oldest;
         if (goes_on(stream)) {
-            size = write_events(stream, out, most);
+            size = write_events(stream, out, capacity);
         } else if (stream->offset || feed->topic.stream) {
             return -1; /* the event that was partly sent is no longer kept; or rows were missed */
         } else {
             reset_stream(stream);
-            size = write_note(stream, out, most);
+            size = write_note(stream, out, capacity);
         }
     }
     if (size == 0 && stream->beats != feed->beats) {
@@ -344,7 +345,7 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t mo
         } else {
             hm_buf_printf(&stream->note, ":\n\n");
         }
-        size = write_note(stream, out, most);
+        size = write_note(stream, out, capacity);
     }
     stream->beats = feed->beats;
     stream->is_idle = size == 0;

@@ -21,7 +21,7 @@ struct reading {
     uint64_t from; /* earlier events only supply host names and services */
     uint64_t next; /* index of the next event to ask for */
     hm_ms until;   /* deadline for a matching event */
-    size_t most;
+    size_t max_count;
     size_t bytes;
     bool knows_members;
     bool gap; /* some of the requested events are no longer kept */
@@ -40,10 +40,10 @@ static void request_page(struct hm_http_call *call, const struct reading *readin
     hm_ms now = hm_now_ms();
     bool waits = !json_array_size(reading->events) && reading->next >= reading->from;
     uint32_t wait_ms = waits && now < reading->until ? (uint32_t)(reading->until - now) : 0;
-    hm_http_query(
-        call,
-        &HM_MSG(events_query, .from = reading->next, .most = PAGE_EVENTS_MAX, .wait_ms = wait_ms),
-        wait_ms);
+    hm_http_query(call,
+                  &HM_MSG(events_query, .from = reading->next, .max_count = PAGE_EVENTS_MAX,
+                          .wait_ms = wait_ms),
+                  wait_ms);
 }
 
 static void add_event(struct hm_http_call *call, struct reading *reading,
@@ -69,12 +69,12 @@ static bool add_page(struct hm_http_call *call, struct reading *reading,
 {
     uint64_t due = hm_max(reading->next, reading->from);
     reading->gap = reading->gap || (due && page->events_count && page->events[0].index > due);
-    for (uint32_t i = 0; i < page->events_count && json_array_size(reading->events) < reading->most;
-         i++) {
+    for (uint32_t i = 0;
+         i < page->events_count && json_array_size(reading->events) < reading->max_count; i++) {
         add_event(call, reading, &page->events[i]);
         reading->bytes += json_array_size(reading->events) ? page->events[i].body.size : 0;
-        reading->most =
-            reading->bytes < PAGE_BYTES_MAX ? reading->most : json_array_size(reading->events);
+        reading->max_count =
+            reading->bytes < PAGE_BYTES_MAX ? reading->max_count : json_array_size(reading->events);
     }
     if (!page->events_count && reading->next < reading->from) { /* names and services are known */
         reading->next = reading->from;
@@ -82,7 +82,7 @@ static bool add_page(struct hm_http_call *call, struct reading *reading,
     }
     reading->gap |= !page->events_count && page->next < reading->from;
     reading->next = page->events_count ? reading->next : page->next;
-    return page->events_count == 0 || json_array_size(reading->events) == reading->most;
+    return page->events_count == 0 || json_array_size(reading->events) == reading->max_count;
 }
 
 /* Starts an event stream. Without `from`, it starts after this node's newest event, so that no
@@ -122,7 +122,7 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
                 ? 0
                 : reading->from;
         reading->until = hm_now_ms() + (hm_ms)hm_conf_duration(call->values, "wait");
-        reading->most = (size_t)hm_conf_integer(call->values, "max");
+        reading->max_count = (size_t)hm_conf_integer(call->values, "max");
         hm_http_query(call, &HM_MSG(members_query, .all = true), 0);
     } else if (!reading->knows_members) {
         if (!hm_http_refused(call, reply, HM_MSG_members_reply)) {

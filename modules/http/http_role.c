@@ -28,7 +28,7 @@ struct client {
 };
 
 /* A question that was sent to the node and is unanswered. */
-struct requested {
+struct pending_request {
     uint64_t number;
     void (*deliver)(void *user, const struct hm_reply *reply);
     void *user;
@@ -48,7 +48,7 @@ struct http {
     struct hm_http_api api;
     struct hm_http_server *server; /* NULL in the simulator */
     struct hm_addr listens;
-    struct requested *requested;
+    struct pending_request *requested;
     size_t queried_count;
     unsigned unanswered; /* includes queries of disconnected clients */
     struct waiting *waiting;
@@ -94,7 +94,7 @@ static bool release_left(struct http *http, hm_ms now)
 {
     struct hm_reply none = {.status = HM_TIMEOUT};
     for (size_t i = http->queried_count; i > 0; i--) {
-        struct requested one = http->requested[i - 1];
+        struct pending_request one = http->requested[i - 1];
         if (has_left(&http->requested[i - 1].client, now)) {
             http->requested[i - 1] = http->requested[--http->queried_count];
             one.deliver(one.user, &none);
@@ -218,10 +218,10 @@ static void query_node(struct hm_module_ctx *ctx, void *argument)
                                                  .body = hm_buf_view(&request->body),
                                                  .timeout_ms = request->timeout_ms};
         uint64_t number = 0;
-        unsigned most = HM_MODULE_REQUESTS_MAX / 8 * (8 - request->spared_eighths);
+        unsigned max_requests = HM_MODULE_REQUESTS_MAX / 8 * (8 - request->spared_eighths);
         HM_LOCAL(hm_buf, reply_text);
         enum hm_status status = HM_FULL;
-        if (http->unanswered >= most) {
+        if (http->unanswered >= max_requests) {
             hm_buf_append_text(&reply_text, "too many concurrent requests; try again");
         } else if (request->run) {
             status = request->run(ctx, request->user, &reply_text, &number);
@@ -230,8 +230,8 @@ static void query_node(struct hm_module_ctx *ctx, void *argument)
         }
         if (status == HM_OK && number) {
             http->unanswered++;
-            HM_APPEND(http->requested, http->queried_count) =
-                (struct requested){number, request->deliver, request->user, {request->request, 0}};
+            HM_APPEND(http->requested, http->queried_count) = (struct pending_request){
+                number, request->deliver, request->user, {request->request, 0}};
         } else {
             struct hm_reply reply = {.status = status, .reason = hm_buf_view(&reply_text)};
             if (status == HM_OK) {
@@ -274,10 +274,10 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 {
     struct http *http = hm_module_state(ctx);
     http->unanswered--;
-    struct requested *found =
+    struct pending_request *found =
         HM_FIND(http->requested, http->queried_count, requested, requested->number == number);
     if (found) {
-        struct requested requested = *found;
+        struct pending_request requested = *found;
         *found = http->requested[--http->queried_count];
         requested.deliver(requested.user, reply);
     }

@@ -53,19 +53,19 @@ static unsigned status_of_report(const struct hm_change_report *report)
 }
 
 /* A response that is delayed until the change is visible on this node. */
-struct reported {
+struct delayed_response {
     unsigned status;
     json_t *json;
 };
 
 static void free_report(void *own)
 {
-    json_decref(((struct reported *)own)->json);
+    json_decref(((struct delayed_response *)own)->json);
 }
 
 void hm_http_respond_report(struct hm_http_call *call, const struct hm_message *reply)
 {
-    struct reported *reported = call->own;
+    struct delayed_response *reported = call->own;
     if (!reply) {
         send_request(call, build_request(call));
         return;

@@ -488,9 +488,9 @@ static struct hm_http_call *begin_call(struct hm_http_api *api, struct hm_http_r
     struct hm_http_call *call = hm_alloc(1, sizeof *call);
     call->api = api;
     call->request = request;
-    struct hm_http_grant *kept = hm_arena_alloc(&call->arena, 1, sizeof *kept);
-    *kept = *grant;
-    call->grant = kept;
+    struct hm_http_grant *copy = hm_arena_alloc(&call->arena, 1, sizeof *copy);
+    *copy = *grant;
+    call->grant = copy;
     call->by_cookie = by_cookie;
     request->user = call;
     return call;
@@ -525,10 +525,10 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
         watch = extension->watch_of(api->extension_state, request->target, shares);
     }
     hm_http_identify(api, request, &grant, &by_cookie);
-    const char *unknown_peer = hm_http_find_untrusted(api, request);
-    bool blocks = watch.above && !unknown_peer && grant.right >= HM_HTTP_READ &&
+    const char *untrusted_reason = hm_http_find_untrusted(api, request);
+    bool blocks = watch.above && !untrusted_reason && grant.right >= HM_HTTP_READ &&
                   atomic_load(watch.index) <= watch.above;
-    if (shares && !unknown_peer && !blocks) {
+    if (shares && !untrusted_reason && !blocks) {
         answer =
             hm_http_shared_find(&api->shared[known], atomic_load(&api->changes), request->target);
         if (answer && answer->right > grant.right) {
@@ -551,8 +551,8 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
         hm_http_await(call, watch.index, watch.above, watch.wait_ms);
     } else if (answer) {
         follow_shared_answer(call, answer);
-    } else if (unknown_peer) {
-        hm_http_refuse(call, 403, "%s", unknown_peer);
+    } else if (untrusted_reason) {
+        hm_http_refuse(call, 403, "%s", untrusted_reason);
     } else if (version && !known) {
         hm_http_refuse(call, 406,
                        "unsupported API version; accept " HM_HTTP_MEDIA_TYPE

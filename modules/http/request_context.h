@@ -42,14 +42,14 @@ struct hm_http_node_request {
     const struct hm_http_grant *grant;
     struct hm_name announces;
     uint16_t port;
-    /* If set, `take` is called early when this request's client disconnects. */
+    /* If set, `deliver` is called early when this request's client disconnects. */
     const struct hm_http_request *request;
     /* The share of the concurrent query limit, in eighths, that this query must leave free, so
      * that blocked queries cannot starve changes and probes. */
     unsigned spared_eighths;
 };
 
-/* Calls `take` as soon as a value is reached, and after `timeout_ms` in any case. */
+/* Calls `deliver` as soon as a value is reached, and after `timeout_ms` in any case. */
 struct hm_http_wait {
     void (*deliver)(void *user, const struct hm_reply *reply); /* in the node's thread */
     void *user;

@@ -193,7 +193,7 @@ struct hm_conf *hm_http_routes_read(const struct hm_http_route *route,
                                     struct hm_buf *why)
 {
     HM_LOCAL(hm_conf_errors, errors);
-    struct hm_conf *conf = hm_conf_new(&route->parameters, HM_CONF_WHOLE);
+    struct hm_conf *conf = hm_conf_new(&route->parameters, HM_CONF_STRICT);
     add_url(conf, route, target, &errors);
     if ((body.size == 0 || add_body(conf, body, &errors, why)) &&
         hm_conf_finish(conf, &errors) != HM_OK) {

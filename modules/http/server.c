@@ -188,12 +188,12 @@ static void end_client(struct hm_http_server *server, struct client *client)
  * would let idle clients lock out all others. */
 static void make_room(struct hm_http_server *server)
 {
-    struct clients *most = &server->stages[0];
+    struct clients *fullest = &server->stages[0];
     for (size_t i = 1; i < STAGE_SERVED; i++) {
-        most = server->stages[i].count > most->count ? &server->stages[i] : most;
+        fullest = server->stages[i].count > fullest->count ? &server->stages[i] : fullest;
     }
-    if (most->count) {
-        end_client(server, TAILQ_FIRST(&most->queue));
+    if (fullest->count) {
+        end_client(server, TAILQ_FIRST(&fullest->queue));
     }
 }
 
@@ -512,11 +512,11 @@ void hm_http_stream_begun(struct hm_http_request *request)
     begin_stage(request, STAGE_SERVED);
 }
 
-static ssize_t fill_stream(void *context, uint64_t, char *out, size_t most)
+static ssize_t fill_stream(void *context, uint64_t, char *out, size_t capacity)
 {
     struct hm_http_request *request = context;
     while (!is_stopping(request->server) && !hm_http_has_left(request)) {
-        ssize_t size = request->stream->fill(request, out, most);
+        ssize_t size = request->stream->fill(request, out, capacity);
         if (size > 0) {
             return size;
         }

@@ -39,8 +39,8 @@ static bool includes_modules(const struct hm_nginx_install *nginx)
 static bool accepts_files(const struct hm_setup_plan *plan)
 {
     HM_LOCAL(hm_buf, why);
-    bool good = hm_nginx_accepts(&plan->nginx, &why);
-    if (!good) {
+    bool is_valid = hm_nginx_accepts(&plan->nginx, &why);
+    if (!is_valid) {
         hm_complain(
             "nginx rejected the generated configuration, so the changes were reverted: %s%s",
             hm_buf_text(&why),
@@ -48,7 +48,7 @@ static bool accepts_files(const struct hm_setup_plan *plan)
                 ? ""
                 : ". Add `include /etc/nginx/modules-enabled/*.conf;` at the top of nginx.conf");
     }
-    return good;
+    return is_valid;
 }
 
 /* ---- its files ---- */

@@ -22,9 +22,9 @@
 #define PEERS_LISTED_MAX 3u /* maximum number of peers listed in an error */
 #define TIMEOUT_MS       10000u
 /* The delay between the first requests to successive addresses. */
-#define NEXT_PEER_MS 200u
-#define REPEAT_MS    400u /* first interval of repeats, doubled each time */
-#define REPEAT_MOST  2000u
+#define NEXT_PEER_MS  200u
+#define REPEAT_MS     400u /* first interval of repeats, doubled each time */
+#define REPEAT_MAX_MS 2000u
 /* The timeout if every address refuses the request, which allows for a node that is starting. */
 #define REFUSED_MS    2000u
 #define TCP_MS        1500u
@@ -45,7 +45,7 @@ struct peer {
     uint8_t question[HM_ENROLL_FRAME_BYTES];
 };
 
-struct requesting {
+struct enrollment {
     const struct hm_enroll_build_request *request;
     struct peer peers[PEERS_MAX];
     size_t count;
@@ -71,16 +71,16 @@ void hm_enroll_derive_key(const struct hm_enroll_build_request *request, uint8_t
 
 /* ---- addresses ---- */
 
-static void add_peer(struct requesting *requesting, const struct hm_addr *addr)
+static void add_peer(struct enrollment *enrollment, const struct hm_addr *addr)
 {
-    if (requesting->count < PEERS_MAX && hm_addr_is_unicast(addr) &&
-        !HM_FIND(requesting->peers, requesting->count, peer, hm_addr_equal(&peer->addr, addr))) {
-        requesting->peers[requesting->count++] = (struct peer){.addr = *addr, .fd = -1};
+    if (enrollment->count < PEERS_MAX && hm_addr_is_unicast(addr) &&
+        !HM_FIND(enrollment->peers, enrollment->count, peer, hm_addr_equal(&peer->addr, addr))) {
+        enrollment->peers[enrollment->count++] = (struct peer){.addr = *addr, .fd = -1};
     }
 }
 
 /* Resolves "HOST" or "HOST:PORT", and adds its addresses. A failure is appended to `error`. */
-static void resolve_peer(struct requesting *requesting, const char *text, struct hm_buf *error)
+static void resolve_peer(struct enrollment *enrollment, const char *text, struct hm_buf *error)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
     struct hm_addr addr;
@@ -89,15 +89,15 @@ static void resolve_peer(struct requesting *requesting, const char *text, struct
     unsigned port = HM_DAEMON_PORT;
     char end = 0;
     if (hm_addr_parse(text, HM_DAEMON_PORT, &addr)) {
-        add_peer(requesting, &addr);
+        add_peer(enrollment, &addr);
         return;
     }
     const char *colon = strrchr(text, ':');
     size_t size = colon ? (size_t)(colon - text) : strlen(text);
-    bool good = size > 0 && size < sizeof host &&
-                (!colon ||
-                 (sscanf(colon + 1, "%5u%c", &port, &end) == 1 && port > 0 && port <= UINT16_MAX));
-    if (!good) {
+    bool ok = size > 0 && size < sizeof host &&
+              (!colon ||
+               (sscanf(colon + 1, "%5u%c", &port, &end) == 1 && port > 0 && port <= UINT16_MAX));
+    if (!ok) {
         hm_buf_printf(error, "%s'%s' is not a valid node address: use HOST or HOST:PORT",
                       error->size ? "; " : "", text);
         return;
@@ -113,24 +113,24 @@ static void resolve_peer(struct requesting *requesting, const char *text, struct
     for (const struct addrinfo *at = found; at != NULL; at = at->ai_next) {
         addr = hm_socket_addr(at->ai_addr);
         addr.port = (uint16_t)port;
-        add_peer(requesting, &addr);
+        add_peer(enrollment, &addr);
     }
     freeaddrinfo(found);
 }
 
 /* Resolves the comma-separated addresses. Returns HM_BAD_ARGUMENT if none is usable. */
-static enum hm_status find_peers(struct requesting *requesting, struct hm_buf *error)
+static enum hm_status find_peers(struct enrollment *enrollment, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, list);
     HM_LOCAL(hm_buf, unresolved);
-    hm_buf_append(&list, requesting->request->addresses.data, requesting->request->addresses.size);
+    hm_buf_append(&list, enrollment->request->addresses.data, enrollment->request->addresses.size);
     char *rest = hm_buf_text(&list);
     for (char *word; (word = strsep(&rest, ",")) != NULL;) {
         if (*word) {
-            resolve_peer(requesting, word, &unresolved);
+            resolve_peer(enrollment, word, &unresolved);
         }
     }
-    if (requesting->count == 0) {
+    if (enrollment->count == 0) {
         hm_buf_printf(error, "no cluster member to contact: %.*s", (int)unresolved.size,
                       unresolved.size ? (const char *)unresolved.data : "");
         if (unresolved.size == 0) {
@@ -138,30 +138,30 @@ static enum hm_status find_peers(struct requesting *requesting, struct hm_buf *e
                 error, "append a member's address to the token, for example hm1-...@10.0.0.1");
         }
     }
-    return requesting->count > 0 ? HM_OK : HM_BAD_ARGUMENT;
+    return enrollment->count > 0 ? HM_OK : HM_BAD_ARGUMENT;
 }
 
 /* ---- requests ---- */
 
 /* Makes a new request, with a new ephemeral key. Members answer a repeated request with the same
  * bytes, so another answer needs another request. */
-static void renew_request(struct requesting *requesting, struct peer *peer, hm_ms at)
+static void renew_request(struct enrollment *enrollment, struct peer *peer, hm_ms at)
 {
     HM_LOCAL(hm_buf, body);
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
     HM_LOCAL(hm_node_key, key);
-    hm_node_key_init(&key, requesting->machine);
-    hm_token_public(requesting->request->token, public_key);
+    hm_node_key_init(&key, enrollment->machine);
+    hm_token_public(enrollment->request->token, public_key);
     hm_message_encode(
         &body,
         &HM_MSG(request_enroll, .public_key = {public_key, sizeof public_key},
-                .key = {key.public_key, sizeof key.public_key}, .roles = requesting->request->roles,
-                .roles_count = requesting->request->role_count, .name = requesting->request->name,
-                .control = requesting->request->may_control, .challenge = peer->challenge));
+                .key = {key.public_key, sizeof key.public_key}, .roles = enrollment->request->roles,
+                .roles_count = enrollment->request->role_count, .name = enrollment->request->name,
+                .control = enrollment->request->may_control, .challenge = peer->challenge));
     randombytes_buf(peer->secret, sizeof peer->secret);
-    hm_enroll_build_request(requesting->request->token, peer->secret, hm_buf_view(&body),
+    hm_enroll_build_request(enrollment->request->token, peer->secret, hm_buf_view(&body),
                             peer->question);
-    hm_enroll_prove(requesting->machine, peer->question);
+    hm_enroll_prove(enrollment->machine, peer->question);
     peer->wait_ms = REPEAT_MS;
     peer->request_at = at;
 }
@@ -178,7 +178,7 @@ static void send_request(const struct hm_token *token, struct peer *peer, hm_ms 
         peer->why = errno; /* error of this datagram, or an ICMP error about the last one */
     }
     peer->request_at = now + peer->wait_ms;
-    peer->wait_ms = 2 * peer->wait_ms < REPEAT_MOST ? 2 * peer->wait_ms : REPEAT_MOST;
+    peer->wait_ms = 2 * peer->wait_ms < REPEAT_MAX_MS ? 2 * peer->wait_ms : REPEAT_MAX_MS;
 }
 
 static void copy_enrollment(const struct hm_enroll_answer *answer, const struct peer *peer,
@@ -207,7 +207,7 @@ static void copy_enrollment(const struct hm_enroll_answer *answer, const struct 
 
 /* Evaluates a refusal. NO_ANSWER_YET: keep trying, because the refusal is temporary or the leader
  * has not signed it. Otherwise returns the final answer of the cluster. */
-static enum hm_status judge_answer(struct requesting *requesting, struct peer *peer,
+static enum hm_status judge_answer(struct enrollment *enrollment, struct peer *peer,
                                    const struct hm_enroll_answer *answer, bool is_authentic,
                                    struct hm_buf *error)
 {
@@ -237,14 +237,14 @@ static enum hm_status judge_answer(struct requesting *requesting, struct peer *p
              is_authentic ? "" : " (unverified)", HM_TEXT(reason.size ? reason : fallback), advice);
     if (!is_authentic || peer->reply_status == HM_OK || peer->reply_status == HM_NOT_READY ||
         peer->reply_status == HM_NO_QUORUM) {
-        renew_request(requesting, peer, hm_now_ms() + REPEAT_MS);
+        renew_request(enrollment, peer, hm_now_ms() + REPEAT_MS);
         return NO_ANSWER_YET;
     }
     hm_buf_append_text(error, peer->reason);
     return peer->reply_status == HM_NOT_FOUND ? HM_DENIED : peer->reply_status;
 }
 
-static enum hm_status handle_reply(struct requesting *requesting, struct peer *peer,
+static enum hm_status handle_reply(struct enrollment *enrollment, struct peer *peer,
                                    struct hm_enrolled *out, struct hm_buf *error)
 {
     uint8_t frame[HM_ENROLL_FRAME_BYTES + 1];
@@ -260,7 +260,7 @@ static enum hm_status handle_reply(struct requesting *requesting, struct peer *p
         return status;
     }
     peer->why = 0;
-    if (hm_enroll_open(requesting->request->token, peer->secret, peer->question,
+    if (hm_enroll_open(enrollment->request->token, peer->secret, peer->question,
                        (struct hm_bytes){frame, (size_t)size}, &key, &has_key, &bytes) == HM_OK &&
         hm_message_decode_only(hm_signature_cut(hm_buf_view(&bytes)), HM_MSG_enroll_answer, &arena,
                                &message) == HM_OK) {
@@ -268,15 +268,15 @@ static enum hm_status handle_reply(struct requesting *requesting, struct peer *p
         hm_message_make_plain(&message, &arena);
         bool is_authentic = hm_enroll_is_authentic(&key, peer->question, hm_buf_view(&bytes));
         bool is_enrolled = has_key && answer->status == HM_OK && answer->controls_count > 0;
-        bool has_roles = requesting->request->reads_roles && answer->challenges_count;
+        bool has_roles = enrollment->request->reads_roles && answer->challenges_count;
         if (is_authentic && (is_enrolled || has_roles)) {
             copy_enrollment(answer, peer, &key, out);
             status = HM_OK;
         } else if (is_authentic && answer->challenges_count) {
             peer->challenge = answer->challenges[0];
-            renew_request(requesting, peer, hm_now_ms());
+            renew_request(enrollment, peer, hm_now_ms());
         } else {
-            status = judge_answer(requesting, peer, answer, is_authentic, error);
+            status = judge_answer(enrollment, peer, answer, is_authentic, error);
         }
     }
     if (has_key) {
@@ -286,72 +286,72 @@ static enum hm_status handle_reply(struct requesting *requesting, struct peer *p
 }
 
 /* Sends the requests that are due, and waits for a response until the next request is due. */
-static enum hm_status exchange_messages(struct requesting *requesting, struct hm_enrolled *out,
+static enum hm_status exchange_messages(struct enrollment *enrollment, struct hm_enrolled *out,
                                         struct hm_buf *error)
 {
     struct pollfd fds[PEERS_MAX];
     hm_ms now = hm_now_ms();
-    hm_ms next = requesting->until;
-    for (size_t i = 0; i < requesting->count; i++) {
-        struct peer *peer = &requesting->peers[i];
+    hm_ms next = enrollment->until;
+    for (size_t i = 0; i < enrollment->count; i++) {
+        struct peer *peer = &enrollment->peers[i];
         if (now >= peer->request_at) {
-            send_request(requesting->request->token, peer, now);
+            send_request(enrollment->request->token, peer, now);
         }
         next = hm_min(peer->request_at, next);
         fds[i] = (struct pollfd){.fd = peer->fd, .events = POLLIN};
     }
-    if (poll(fds, requesting->count, next > now ? (int)(next - now) : 0) < 0 && errno != EINTR) {
+    if (poll(fds, enrollment->count, next > now ? (int)(next - now) : 0) < 0 && errno != EINTR) {
         hm_buf_printf(error, "cannot wait for a response: %s", strerror(errno));
         return HM_IO;
     }
     enum hm_status status = NO_ANSWER_YET;
-    for (size_t i = 0; i < requesting->count && status == NO_ANSWER_YET; i++) {
+    for (size_t i = 0; i < enrollment->count && status == NO_ANSWER_YET; i++) {
         if (fds[i].fd >= 0 && fds[i].revents) {
-            status = handle_reply(requesting, &requesting->peers[i], out, error);
+            status = handle_reply(enrollment, &enrollment->peers[i], out, error);
         }
     }
     return status;
 }
 
-static bool is_refused_everywhere(const struct requesting *requesting)
+static bool is_refused_everywhere(const struct enrollment *enrollment)
 {
-    size_t refused = HM_SUM(requesting->peers, requesting->count, one, one->why == ECONNREFUSED);
-    return refused == requesting->count;
+    size_t refused = HM_SUM(enrollment->peers, enrollment->count, one, one->why == ECONNREFUSED);
+    return refused == enrollment->count;
 }
 
 /* ---- diagnosing a timeout ---- */
 
 /* Tries TCP at the unresponsive addresses. If a connection is accepted, a firewall probably
  * drops the datagrams. */
-static void try_tcp(struct requesting *requesting)
+static void try_tcp(struct enrollment *enrollment)
 {
     struct pollfd fds[PEERS_MAX];
     hm_ms until = hm_now_ms() + TCP_MS;
     size_t waiting = 0;
-    for (size_t i = 0; i < requesting->count; i++) {
-        struct peer *peer = &requesting->peers[i];
+    for (size_t i = 0; i < enrollment->count; i++) {
+        struct peer *peer = &enrollment->peers[i];
         bool silent = peer->why == 0 && !peer->reason[0];
         fds[i] = (struct pollfd){.fd = silent ? hm_socket_connect(&peer->addr, SOCK_STREAM) : -1,
                                  .events = POLLOUT};
         waiting += fds[i].fd >= 0;
     }
     for (hm_ms now = hm_now_ms(); waiting > 0 && now < until; now = hm_now_ms()) {
-        if (poll(fds, requesting->count, (int)(until - now)) <= 0) {
+        if (poll(fds, enrollment->count, (int)(until - now)) <= 0) {
             break;
         }
-        for (size_t i = 0; i < requesting->count; i++) {
+        for (size_t i = 0; i < enrollment->count; i++) {
             int error = 0;
             socklen_t size = sizeof error;
             if (fds[i].fd >= 0 && fds[i].revents) {
                 getsockopt(fds[i].fd, SOL_SOCKET, SO_ERROR, &error, &size);
-                requesting->peers[i].accepts_tcp = error == 0;
+                enrollment->peers[i].accepts_tcp = error == 0;
                 close(fds[i].fd);
                 fds[i].fd = -1;
                 waiting--;
             }
         }
     }
-    for (size_t i = 0; i < requesting->count; i++) {
+    for (size_t i = 0; i < enrollment->count; i++) {
         hm_close(fds[i].fd);
     }
 }
@@ -382,21 +382,21 @@ static void explain_peer(const struct peer *peer, struct hm_buf *error)
     }
 }
 
-static enum hm_status explain_error(struct requesting *requesting, struct hm_buf *error)
+static enum hm_status explain_error(struct enrollment *enrollment, struct hm_buf *error)
 {
-    try_tcp(requesting);
-    for (size_t i = 0; i < requesting->count; i++) {
-        if (requesting->peers[i].reply_status == HM_NO_QUORUM) {
-            hm_buf_append_text(error, requesting->peers[i].reason);
+    try_tcp(enrollment);
+    for (size_t i = 0; i < enrollment->count; i++) {
+        if (enrollment->peers[i].reply_status == HM_NO_QUORUM) {
+            hm_buf_append_text(error, enrollment->peers[i].reason);
             return HM_NO_QUORUM;
         }
     }
-    for (size_t i = 0; i < requesting->count && i < PEERS_LISTED_MAX; i++) {
+    for (size_t i = 0; i < enrollment->count && i < PEERS_LISTED_MAX; i++) {
         hm_buf_append_text(error, i ? "; " : "");
-        explain_peer(&requesting->peers[i], error);
+        explain_peer(&enrollment->peers[i], error);
     }
-    if (requesting->count > PEERS_LISTED_MAX) {
-        hm_buf_printf(error, "; and %zu other addresses", requesting->count - PEERS_LISTED_MAX);
+    if (enrollment->count > PEERS_LISTED_MAX) {
+        hm_buf_printf(error, "; and %zu other addresses", enrollment->count - PEERS_LISTED_MAX);
     }
     return HM_UNREACHABLE;
 }
@@ -406,7 +406,7 @@ static enum hm_status explain_error(struct requesting *requesting, struct hm_buf
 enum hm_status hm_enroll(const struct hm_enroll_build_request *request, struct hm_enrolled *out,
                          struct hm_buf *error)
 {
-    struct requesting requesting = {.request = request};
+    struct enrollment enrollment = {.request = request};
     if (sodium_init() < 0) {
         hm_buf_append_text(error, "cannot get random bytes from the operating system");
         return HM_IO;
@@ -418,30 +418,30 @@ enum hm_status hm_enroll(const struct hm_enroll_build_request *request, struct h
                       request->name.text);
         return HM_BAD_ARGUMENT;
     }
-    enum hm_status status = find_peers(&requesting, error);
+    enum hm_status status = find_peers(&enrollment, error);
     if (status != HM_OK) {
         return status;
     }
     hm_ms begun = hm_now_ms();
-    hm_enroll_derive_key(request, requesting.machine);
+    hm_enroll_derive_key(request, enrollment.machine);
     if (request->node_key) {
-        memcpy(requesting.machine, request->node_key->bytes, sizeof requesting.machine);
+        memcpy(enrollment.machine, request->node_key->bytes, sizeof enrollment.machine);
     }
-    requesting.until = begun + (request->timeout_ms ? request->timeout_ms : TIMEOUT_MS);
-    for (size_t i = 0; i < requesting.count; i++) {
-        renew_request(&requesting, &requesting.peers[i], begun + i * NEXT_PEER_MS);
+    enrollment.until = begun + (request->timeout_ms ? request->timeout_ms : TIMEOUT_MS);
+    for (size_t i = 0; i < enrollment.count; i++) {
+        renew_request(&enrollment, &enrollment.peers[i], begun + i * NEXT_PEER_MS);
     }
     do {
-        status = exchange_messages(&requesting, out, error);
-    } while (status == NO_ANSWER_YET && hm_now_ms() < requesting.until &&
-             !(is_refused_everywhere(&requesting) && hm_now_ms() >= begun + REFUSED_MS));
+        status = exchange_messages(&enrollment, out, error);
+    } while (status == NO_ANSWER_YET && hm_now_ms() < enrollment.until &&
+             !(is_refused_everywhere(&enrollment) && hm_now_ms() >= begun + REFUSED_MS));
     if (status == NO_ANSWER_YET) {
-        status = explain_error(&requesting, error);
+        status = explain_error(&enrollment, error);
     }
-    for (size_t i = 0; i < requesting.count; i++) {
-        hm_close(requesting.peers[i].fd);
+    for (size_t i = 0; i < enrollment.count; i++) {
+        hm_close(enrollment.peers[i].fd);
     }
-    hm_wipe(&requesting, sizeof requesting);
+    hm_wipe(&enrollment, sizeof enrollment);
     return status;
 }
 

@@ -87,10 +87,10 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
 {
     struct join *own = given->own;
     struct hm_buf error = {0};
-    bool good = true;
+    bool is_valid = true;
     switch (key) {
     case KEY_ROLE:
-        good = hm_setup_parse_roles(text, &own->setup.roles, &error);
+        is_valid = hm_setup_parse_roles(text, &own->setup.roles, &error);
         break;
     case KEY_SERVICE:
         if (own->setup.service_count == SERVICES_MAX) {
@@ -99,14 +99,14 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
                        "`hivemind announce`",
                        SERVICES_MAX);
         }
-        good = hm_setup_parse_service(text, &own->services[own->setup.service_count++], &error);
+        is_valid = hm_setup_parse_service(text, &own->services[own->setup.service_count++], &error);
         break;
     case KEY_NAME:
     case KEY_RENAME:
         own->name = hm_option_name(state, text, "the node name");
         break;
     case KEY_PUBLIC_ADDRESS:
-        good = hm_setup_check_public_address(text, &error);
+        is_valid = hm_setup_check_public_address(text, &error);
         own->setup.public_address = text;
         break;
     case KEY_NO_RESOLVER:
@@ -116,7 +116,7 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
         own->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);
         break;
     }
-    if (!good) {
+    if (!is_valid) {
         argp_error(state, "%s", hm_buf_text(&error));
     }
 }

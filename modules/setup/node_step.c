@@ -27,7 +27,7 @@ static int check_dns_port(const struct hm_setup_plan *plan)
                 "  mkdir -p " HM_SETUP_DIRECTORY
                 "/conf.d; echo 'dns: {listen: [\"%s:%u\"]}' > %s; %s",
                 hm_buf_text(&who), plan->own.family == 4 ? "0.0.0.0" : "[::]",
-                hm_setup_free_dns_port(), HM_SETUP_BESIDE("dns-port.yaml"), plan->request->again);
+                hm_setup_free_dns_port(), HM_SETUP_DROP_IN("dns-port.yaml"), plan->request->again);
     return EXIT_FAILED;
 }
 
@@ -62,9 +62,12 @@ static bool is_outdated(const struct hm_setup_plan *plan, int pid)
     HM_LOCAL(hm_buf, endorsement);
     hm_buf_printf(&endorsement, "%s/" HM_NODE_ENDORSEMENT_FILE,
                   (const char *)plan->place.data.data);
-    const char *const files[] = {
-        HM_SETUP_FILE,       HM_SETUP_BESIDE(HM_SETTINGS_BESIDE), HM_SETUP_KEY,
-        HM_SETUP_VIP_RIGHTS, hm_buf_text(&endorsement),           NULL};
+    const char *const files[] = {HM_SETUP_FILE,
+                                 HM_SETUP_DROP_IN(HM_SETTINGS_DROP_IN_PATTERN),
+                                 HM_SETUP_KEY,
+                                 HM_SETUP_VIP_RIGHTS,
+                                 hm_buf_text(&endorsement),
+                                 NULL};
     return hm_process_is_older(pid, false, files);
 }
 
@@ -129,9 +132,9 @@ void hm_setup_stop_backups(void)
 static int await_node(const struct hm_setup_plan *plan)
 {
     HM_LOCAL(hm_buf, why);
-    uint32_t most_ms = plan->lost ? LOST_MS : READY_MS;
+    uint32_t timeout_ms = plan->lost ? LOST_MS : READY_MS;
     int code = EXIT_OK;
-    if (!hm_setup_await_node(plan, most_ms, &why)) {
+    if (!hm_setup_await_node(plan, timeout_ms, &why)) {
         hm_complain("the node is not ready: %s\n"
                     "To find the cause, run:\n"
                     "  hivemind doctor",

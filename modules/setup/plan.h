@@ -12,12 +12,12 @@
 
 /* The addresses of members, for a bootstrap node that has lost its data. This is a separate
  * file, because the operator may have edited hivemind.yaml by then. */
-#define HM_SETUP_JOIN_FILE      HM_SETUP_BESIDE("join.yaml")
+#define HM_SETUP_JOIN_FILE      HM_SETUP_DROP_IN("join.yaml")
 #define HM_SETUP_NGINX_NODE     "/etc/nginx/modules-enabled/80-hivemind.conf"
 #define HM_SETUP_NGINX_SITES    "/etc/nginx/conf.d/hivemind.conf"
 #define HM_SETUP_NGINX_SNIPPET  "/etc/nginx" HM_NGINX_SNIPPET
 #define HM_SETUP_NGINX_INCLUDES "/etc/nginx" HM_NGINX_INCLUDE_DIRECTORY
-#define HM_SETUP_NGINX_SERVICE  HM_SETUP_BESIDE("nginx.yaml")
+#define HM_SETUP_NGINX_SERVICE  HM_SETUP_DROP_IN("nginx.yaml")
 /* The host name at which nginx shows its routing table, to this machine only. Names below
  * .localhost resolve to the machine itself (RFC 6761, section 6.3). */
 #define HM_SETUP_NGINX_STATUS "hivemind.localhost"

@@ -91,8 +91,8 @@ static void fetch_cluster_zones(struct hm_setup_plan *plan)
     if (!plan->configured || plan->roles & HM_SETUP_DNS || plan->request->zone_count) {
         return;
     }
-    size_t kept = hm_setup_read_nginx_zones(plan->zone_names, plan->zones);
-    plan->zone_count = kept ? kept : plan->zone_count;
+    size_t configured_count = hm_setup_read_nginx_zones(plan->zone_names, plan->zones);
+    plan->zone_count = configured_count ? configured_count : plan->zone_count;
     const char *const argv[] = {"/proc/self/exe",
                                 "dns",
                                 "zones",

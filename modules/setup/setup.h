@@ -16,13 +16,13 @@
 #define HM_SETUP_TIMER      "hivemind-backup.timer"
 /* The systemd drop-in with the capabilities for role vip, and the file of `hivemind role add`. */
 #define HM_SETUP_VIP_RIGHTS "/etc/systemd/system/" HM_SETUP_UNIT ".d/vip.conf"
-#define HM_SETUP_MORE_ROLES HM_SETUP_BESIDE("roles.yaml")
+#define HM_SETUP_MORE_ROLES HM_SETUP_DROP_IN("roles.yaml")
 #define HM_SETUP_ZONES_MAX  8
 #define HM_SETUP_BACKUPS    "/var/backups/hivemind"
 
 /* The path of a drop-in file for HM_SETUP_FILE. The node reads conf.d only if hivemind.d is
  * missing. */
-#define HM_SETUP_BESIDE(name)                                                                     \
+#define HM_SETUP_DROP_IN(name)                                                                    \
     (access(HM_SETUP_DIRECTORY "/hivemind.d", F_OK) == 0 ? HM_SETUP_DIRECTORY "/hivemind.d/" name \
                                                          : HM_SETUP_DIRECTORY "/conf.d/" name)
 

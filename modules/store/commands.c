@@ -100,15 +100,15 @@ static int manage_dataset(struct hm_cli *cli, enum hm_store_manage_what what, ui
     return 0;
 }
 
-static int read_number(const struct hm_cli *cli, int key, const char *name, uint32_t most,
+static int read_number(const struct hm_cli *cli, int key, const char *name, uint32_t max_value,
                        uint32_t *out)
 {
     const char *text = hm_cli_option(cli, key);
     char *end;
     unsigned long number = text ? strtoul(text, &end, 10) : 0;
-    if (text && (*end || number == 0 || number > most)) {
-        return hm_cli_usage_error(cli, "--%s must be a number from 1 to %u, not '%s'", name, most,
-                                  text);
+    if (text && (*end || number == 0 || number > max_value)) {
+        return hm_cli_usage_error(cli, "--%s must be a number from 1 to %u, not '%s'", name,
+                                  max_value, text);
     }
     *out = (uint32_t)number;
     return 0;
@@ -410,7 +410,7 @@ static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lin
         count = json_array_size(rows);
         if (read->last) {
             json_array_insert(last, 0, rows);
-            read->most -= (uint32_t)count;
+            read->max_count -= (uint32_t)count;
         } else {
             print_rows(cli, rows, as_lines);
         }
@@ -437,8 +437,8 @@ static int run_list(struct hm_cli *cli)
                                  .key = argument_bytes(cli, 1),
                                  .by = hm_bytes_of_text(by ? by : "")};
     HM_LOCAL(hm_buf, version);
-    int code = read_number(cli, 'n', "last", UINT32_MAX, &read.most);
-    read.last = read.most != 0;
+    int code = read_number(cli, 'n', "last", UINT32_MAX, &read.max_count);
+    read.last = read.max_count != 0;
     if (code == 0) {
         hm_cli_table(cli, headings);
         hm_cli_json_array(cli, NULL);

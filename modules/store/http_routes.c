@@ -149,7 +149,7 @@ static struct hm_store_message build_query(const struct hm_http_input *input)
         query.store_read.after = get_text(input, "after");
         query.store_read.before = get_text(input, "before");
         query.store_read.last = hm_conf_is_set(values, "last");
-        query.store_read.most =
+        query.store_read.max_count =
             (uint32_t)hm_conf_integer(values, query.store_read.last ? "last" : "first");
     }
     return query;
@@ -222,7 +222,7 @@ static void encode_start(const struct hm_http_input *input, const struct hm_http
     struct hm_store_message query = build_query(input);
     query.store_read.single = false;
     if (has_key(input)) {
-        query.store_read.most = 1;
+        query.store_read.max_count = 1;
     }
     if (cursor->since) {
         query.store_read.since = hm_bytes_of_text(cursor->since);

@@ -54,16 +54,16 @@ static int64_t common_ms(const struct hm_store_replica *replica, uint64_t now_ms
  * ahead, or if this replica is empty or must resynchronize. */
 static bool is_ahead(struct hm_store_replica *replica, uint64_t time, uint64_t now_ms)
 {
-    uint64_t most = hm_max(now_ms, HM_STORE_MS(replica->last)) + HM_STORE_AHEAD_MS;
+    uint64_t latest_allowed_ms = hm_max(now_ms, HM_STORE_MS(replica->last)) + HM_STORE_AHEAD_MS;
     bool is_alone = replica->has.sum && !replica->must_copy;
     HM_EACH(replica->others, replica->other_count, other) {
         if (other->number == HM_STORE_NUMBER(time)) {
             other->reported = time;
         } else {
-            is_alone &= HM_STORE_MS(other->reported) <= most;
+            is_alone &= HM_STORE_MS(other->reported) <= latest_allowed_ms;
         }
     }
-    return is_alone && HM_STORE_MS(time) > most;
+    return is_alone && HM_STORE_MS(time) > latest_allowed_ms;
 }
 
 /* Records in the version vector that this replica has all of its own changes up to now. */

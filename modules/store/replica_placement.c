@@ -533,7 +533,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
 static bool has_all_of(const struct hm_store_dataset *dataset, size_t place)
 {
     uint64_t late_ms = (uint64_t)DELAY_MS * dataset->record.dataset.replicas_count;
-    return dataset->peers[place].whole_ms + late_ms > (uint64_t)hm_wall_ms();
+    return dataset->peers[place].caught_up_ms + late_ms > (uint64_t)hm_wall_ms();
 }
 
 /* Returns true if the replica on `node` can be removed safely: this node's replica remains, and
@@ -654,7 +654,8 @@ bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_stor
 {
     bool only = dataset->files != NULL;
     for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
-        only &= i == dataset->own || dataset->peers[i].is_offline || !dataset->peers[i].whole_ms ||
+        only &= i == dataset->own || dataset->peers[i].is_offline ||
+                !dataset->peers[i].caught_up_ms ||
                 !is_store_member(ctx, &dataset->record.dataset.replicas[i]);
     }
     return only;
@@ -677,7 +678,7 @@ static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, s
  * node opened the dataset. */
 static uint64_t contact_ms(const struct hm_store_dataset *dataset, size_t place)
 {
-    uint64_t last_contact = hm_max(dataset->opened_ms, dataset->peers[place].whole_ms);
+    uint64_t last_contact = hm_max(dataset->opened_ms, dataset->peers[place].caught_up_ms);
     return hm_max(last_contact, HM_STORE_MS(latest_of(dataset, place).known));
 }
 
@@ -782,7 +783,7 @@ uint64_t hm_store_delay_ms(const struct hm_store_dataset *dataset)
     uint64_t since = now;
     for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
         if (i != dataset->own) {
-            since = hm_min(since, hm_max(dataset->opened_ms, dataset->peers[i].whole_ms));
+            since = hm_min(since, hm_max(dataset->opened_ms, dataset->peers[i].caught_up_ms));
         }
     }
     return now - since > DELAY_MS * dataset->record.dataset.replicas_count ? now - since : 0;
@@ -806,11 +807,11 @@ static void describe_replica(const struct hm_module_ctx *ctx,
     hm_buf_append_text(out, "{\"node\":");
     hm_utf8_put_json(out, replica->name.text, replica->name.size);
     hm_buf_printf(out, ",\"state\":\"%s\"",
-                  is_own                              ? hm_store_state(dataset)
-                  : !is_store_member(ctx, replica)    ? "gone"
-                  : peer->is_offline                  ? "unreachable"
-                  : dataset->files && !peer->whole_ms ? hm_status_text(HM_NOT_READY)
-                                                      : "ready");
+                  is_own                                  ? hm_store_state(dataset)
+                  : !is_store_member(ctx, replica)        ? "gone"
+                  : peer->is_offline                      ? "unreachable"
+                  : dataset->files && !peer->caught_up_ms ? hm_status_text(HM_NOT_READY)
+                                                          : "ready");
     if (dataset->files) {
         uint64_t last_contact = is_own ? now : contact_ms(dataset, place);
         hm_buf_printf(out,

@@ -371,7 +371,7 @@ static void end_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
     dataset->is_pulling = false;
     dataset->is_refused = job->was_refused;
     if (job->status == HM_OK && !job->pulls_again) {
-        dataset->peers[job->peer].whole_ms = hm_wall_ms();
+        dataset->peers[job->peer].caught_up_ms = hm_wall_ms();
         dataset->peers[job->peer].pulled_at = job->called_at;
         dataset->behind_until = 0;
     }
@@ -444,12 +444,12 @@ static void record_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
     struct hm_store_dataset *dataset = job->dataset;
     if (job->files == dataset->files) {
         bool is_only = dataset->record.dataset.replicas_count == 1;
-        bool is_whole = true;
+        bool is_caught_up = true;
         for (size_t i = 0; i < dataset->record.dataset.replicas_count; i++) {
             const struct hm_store_peer *peer = &dataset->peers[i];
-            is_whole &= i == dataset->own || peer->whole_ms || peer->is_offline;
+            is_caught_up &= i == dataset->own || peer->caught_up_ms || peer->is_offline;
         }
-        bool is_alone = hm_wall_ms() > dataset->opened_ms + ALONE_MS || is_whole;
+        bool is_alone = hm_wall_ms() > dataset->opened_ms + ALONE_MS || is_caught_up;
         if (job->has_failed) {
             dataset->behind_until = hm_module_now(ctx) + BEHIND_MS;
         }

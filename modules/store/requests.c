@@ -361,9 +361,10 @@ static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_store_job *jo
 {
     /* The hash is independent of the sender. */
     uint64_t hash = hm_hash(job->deadline_ms ^ job->order.limit, hm_buf_view(&job->body));
-    uint64_t *kept = &((struct hm_store *)hm_module_state(ctx))->passed[hash % HM_STORE_PASSED];
-    bool is_duplicate = job->is_forwarded && *kept == hash;
-    *kept = hash;
+    uint64_t *seen_hash =
+        &((struct hm_store *)hm_module_state(ctx))->passed[hash % HM_STORE_PASSED];
+    bool is_duplicate = job->is_forwarded && *seen_hash == hash;
+    *seen_hash = hash;
     return is_duplicate;
 }
 
@@ -511,7 +512,7 @@ static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
      * clients have arrived. Otherwise a patch could be applied to an older row. */
     const struct hm_store_peer *other = &dataset->peers[dataset->answered_last];
     bool is_behind = job->message.kind == HM_KIND_store_write && !other->is_offline &&
-                     other->whole_ms < dataset->passed_ms &&
+                     other->caught_up_ms < dataset->passed_ms &&
                      (uint64_t)hm_wall_ms() - dataset->passed_ms < VERSION_MS;
     if (!dataset->is_ready || is_behind) {
         hm_store_forward_job(ctx, job);

@@ -77,13 +77,13 @@ static bool consume_plain(struct hm_bytes *json, struct hm_bytes *value)
 /* Parses a row that has only plain values (see plain_size). Returns false for any other input. */
 static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct hm_store_row *out)
 {
-    size_t most = hm_min(json.size / 5, HM_ROW_FIELDS_MAX); /* the shortest field is "a":1 */
-    out->cells = hm_arena_alloc(arena, most + 1, sizeof *out->cells);
+    size_t max_fields = hm_min(json.size / 5, HM_ROW_FIELDS_MAX); /* the shortest field is "a":1 */
+    out->cells = hm_arena_alloc(arena, max_fields + 1, sizeof *out->cells);
     out->cells_count = 1; /* cell 0 is the head */
     bool goes_on = consume_mark(&json, '{');
     while (goes_on) {
         struct hm_store_cell *cell = &out->cells[out->cells_count];
-        if (out->cells_count++ > most || !consume_plain(&json, &cell->name) ||
+        if (out->cells_count++ > max_fields || !consume_plain(&json, &cell->name) ||
             cell->name.data[0] != '"' || cell->name.size == 2 ||
             cell->name.size > HM_ROW_NAME_BYTES_MAX + 2 || !consume_mark(&json, ':') ||
             !consume_plain(&json, &cell->value)) {

@@ -62,7 +62,7 @@ static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_sto
     "(SELECT key, " PLACE " AS place FROM kept WHERE key >= ?2 AND key < ?3 AND ends > ?4 LIMIT " \
     "-1) WHERE (?5 = '' OR (place, key) > " COUNTER_OF(                                           \
         "?5") ") AND (?6 = '' OR (place, key) < " COUNTER_OF("?6") ") ORDER BY "
-    int64_t most = hm_min(read->most ? read->most : UINT32_MAX, ANSWER_ROWS_MAX);
+    int64_t max_rows = hm_min(read->max_count ? read->max_count : UINT32_MAX, ANSWER_ROWS_MAX);
     hm_buf_append(end, read->key.data, read->key.size);
     hm_put_u8(end, 0xff); /* 0xff sorts after all UTF-8 text */
     if (read->by.size) {
@@ -71,13 +71,13 @@ static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_sto
                             read->last ? PLACED "place DESC, key DESC LIMIT ?7) AS list"
                                        : PLACED "place, key LIMIT ?7) AS list",
                             "tttitti", hm_buf_view(by), read->key, hm_buf_view(end), now_ms,
-                            read->after, read->before, most);
+                            read->after, read->before, max_rows);
     }
     if (read->before.size && hm_bytes_compare(read->before, hm_buf_view(end)) < 0) {
         hm_buf_set(end, read->before);
     }
     return hm_store_sql(file, read->last ? KEYED "key DESC LIMIT ?" : KEYED "key LIMIT ?", "tttii",
-                        read->key, read->after, hm_buf_view(end), now_ms, most);
+                        read->key, read->after, hm_buf_view(end), now_ms, max_rows);
 }
 
 /* Reverses the rows of a response. `ends` holds the end offset of each row. */

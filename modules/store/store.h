@@ -36,7 +36,7 @@ struct hm_store_peer {
     uint32_t response_us;  /* moving average of the response time */
     uint32_t errors;       /* moving average of the failure rate, in millionths */
     uint64_t answered_ms;  /* Unix time of the peer's last response, even during a resync */
-    uint64_t whole_ms;     /* Unix time when the local replica last had all of the peer's changes */
+    uint64_t caught_up_ms; /* Unix time when the local replica last had all of the peer's changes */
     uint64_t answered;     /* timestamp of the latest push that the peer responded to */
     uint64_t saved;        /* timestamp of the latest push that the peer made durable */
     hm_ms pulled_at;       /* the local replica has all changes that the peer had at this time */

@@ -115,14 +115,14 @@ static void limit_by(const struct hm_store_vector *const *replicas, size_t count
                      uint64_t *low)
 {
     uint64_t least = UINT64_MAX;
-    uint64_t most = 0;
+    uint64_t highest = 0;
     for (size_t i = 0; i < count; i++) {
         uint64_t known = hm_vector_known(replicas[i], writer);
         least = hm_min(least, known);
-        most = hm_max(most, known);
+        highest = hm_max(highest, known);
     }
     uint64_t present = present_writer(replicas, count, writer);
-    if ((present && writer >= present) || least != most) {
+    if ((present && writer >= present) || least != highest) {
         *low = hm_min(*low, least);
     }
 }

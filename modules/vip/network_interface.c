@@ -229,7 +229,7 @@ struct neighbour {
 bool hm_vip_open(int fds[2], bool receives)
 {
     /* An address reserved for documentation (RFC 5737). */
-    const struct hm_addr nobody = {.family = 4, .ip = {192, 0, 2, 1}};
+    const struct hm_addr test_addr = {.family = 4, .ip = {192, 0, 2, 1}};
     const int hops = NEIGHBOUR_HOPS;
     const int on = 1;
     struct icmp6_filter filter;
@@ -244,7 +244,7 @@ bool hm_vip_open(int fds[2], bool receives)
         (void)setsockopt(fds[1], IPPROTO_IPV6, IPV6_RECVHOPLIMIT, &on, sizeof on);
         (void)setsockopt(fds[1], IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof on);
     }
-    return (!receives || fds[0] >= 0) && hm_vip_set(1, &nobody, 0) != EPERM;
+    return (!receives || fds[0] >= 0) && hm_vip_set(1, &test_addr, 0) != EPERM;
 }
 
 /* HM_VIP_LEAVES is an ARP reply without a sender address, or a neighbor advertisement without
@@ -288,10 +288,11 @@ static bool receive_arp(int fd, struct hm_vip_received *out)
     ssize_t got;
     while ((got = recvfrom(fd, &arp, sizeof arp, 0, (struct sockaddr *)&from, &size)) >= 0) {
         if (got == sizeof arp) {
-            const uint8_t nobody[4] = {0};
+            const uint8_t zero_ip[4] = {0};
             *out =
                 (struct hm_vip_received){.vip.family = 4, .interface = (unsigned)from.sll_ifindex};
-            out->leaves = arp.ea_hdr.ar_op == htons(ARPOP_REPLY) && !memcmp(arp.arp_spa, nobody, 4);
+            out->leaves =
+                arp.ea_hdr.ar_op == htons(ARPOP_REPLY) && !memcmp(arp.arp_spa, zero_ip, 4);
             memcpy(out->vip.ip, out->leaves ? arp.arp_tpa : arp.arp_spa, 4);
             memcpy(out->mac, arp.arp_sha, ETH_ALEN);
             return true;

@@ -115,15 +115,15 @@ uint64_t hm_certificate_details(struct hm_bytes text, struct hm_certificate_deta
     unsigned char *bytes = NULL;
     long size = 0;
     int tag = 0, class;
-    bool good =
+    bool is_valid =
         pem && PEM_bytes_read_bio(&bytes, &size, NULL, PEM_STRING_X509, pem, no_passphrase, NULL);
     const unsigned char *at = bytes, *end = bytes + size;
     /* Enter Certificate and TBSCertificate, and skip past the signature algorithm. */
-    for (int part = 0; good && (part < 3 || tag != V_ASN1_SEQUENCE); part++) {
-        good = !(ASN1_get_object(&at, &size, &tag, &class, end - at) & 0x80);
-        at += good && part >= 2 ? size : 0;
+    for (int part = 0; is_valid && (part < 3 || tag != V_ASN1_SEQUENCE); part++) {
+        is_valid = !(ASN1_get_object(&at, &size, &tag, &class, end - at) & 0x80);
+        at += is_valid && part >= 2 ? size : 0;
     }
-    X509_NAME *issuer = good ? d2i_X509_NAME(NULL, &at, end - at) : NULL;
+    X509_NAME *issuer = is_valid ? d2i_X509_NAME(NULL, &at, end - at) : NULL;
     X509_VAL *validity = issuer ? d2i_X509_VAL(NULL, &at, end - at) : NULL;
     *out = (struct hm_certificate_details){0};
     if (validity) {

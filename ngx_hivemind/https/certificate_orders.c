@@ -583,17 +583,17 @@ bool hm_orders_answered(struct hm_https *https, uint64_t request_id, const struc
         return hm_clock_answered(&https->clock, https->ctx, request_id, reply);
     }
     order->request_id = 0;
-    bool is_good = reply->status == HM_OK;
+    bool succeeded = reply->status == HM_OK;
     bool is_late = order->published && hm_module_now(https->ctx) + LATE_MS < order->deadline;
-    if (!order->directory[0] || (!is_good && is_late) ||
-        (is_good && order->published && !publish_challenge(https))) {
+    if (!order->directory[0] || (!succeeded && is_late) ||
+        (succeeded && order->published && !publish_challenge(https))) {
         return true; /* the record was removed, or the check is repeated */
     }
-    if (is_good && !order->published) {
+    if (succeeded && !order->published) {
         order->published = hm_max(reply->index, 1);
         send_dns_step(https, false);
     } else {
-        answer_uacme(order, is_good ? hm_bytes_of_text("ok") : reply->reason);
+        answer_uacme(order, succeeded ? hm_bytes_of_text("ok") : reply->reason);
     }
     return true;
 }
@@ -668,8 +668,9 @@ static void forget_site(const struct hm_https *https)
     for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
         HM_LOCAL(hm_arena, arena);
         HM_LOCAL(hm_buf, words);
-        hm_ms kept = (hm_https_find(https, HM_HTTPS_SITE, site) ? GONE_DAYS : 1) * (hm_ms)DAY_MS;
-        bool is_old = hm_wall_ms() > hm_orders_read(record->value, &count, &words) + kept;
+        hm_ms retention_ms =
+            (hm_https_find(https, HM_HTTPS_SITE, site) ? GONE_DAYS : 1) * (hm_ms)DAY_MS;
+        bool is_old = hm_wall_ms() > hm_orders_read(record->value, &count, &words) + retention_ms;
         /* A wildcard certificate also covers the zone apex, and is renewed for both. */
         bool is_wanted = hm_module_vhost(https->ctx, site, &service) ||
                          hm_https_find(https, ON "*.", is_wildcard(site) ? parent_of(site) : site);

@@ -340,15 +340,15 @@ static void keep_ordered(const struct hm_https *https, struct hm_certificate_nam
 {
     struct hm_bytes site = hm_bytes_of_text(https->order.site);
     const struct hm_module_record *authority = hm_orders_authority(https, site);
-    size_t kept = 0;
+    size_t retained_count = 0;
     for (size_t i = 0; i < names->count; i++) {
         struct hm_bytes name = hm_bytes_of_text(names->names[i]);
         if (hm_bytes_equal(name, site) ||
             (authority && hm_orders_authority(https, name) == authority)) {
-            memmove(names->names[kept++], names->names[i], sizeof *names->names);
+            memmove(names->names[retained_count++], names->names[i], sizeof *names->names);
         }
     }
-    names->count = kept;
+    names->count = retained_count;
 }
 
 /* Returns true if the certificate reuses an exposed key of one of its sites. */

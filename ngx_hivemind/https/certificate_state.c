@@ -67,16 +67,16 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
         HM_LOCAL(hm_buf, state);
         bool read = hm_https_read_sealed(https, record->value, &details);
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
-        bool good = read && describe_state(https, site, &details, &state);
+        bool is_healthy = read && describe_state(https, site, &details, &state);
         if (hm_https_is_exposed(https, site)) {
             hm_buf_append_text(
                 &state,
                 "; a revoked machine has its private key, so the next certificate needs a new key");
-            good = good && hm_https_find(https, HM_HTTPS_ORDER, site) &&
-                   hm_orders_authority(https, site);
+            is_healthy = is_healthy && hm_https_find(https, HM_HTTPS_ORDER, site) &&
+                         hm_orders_authority(https, site);
         }
         list_site(list, site, details.issuer, details.until_ms, &state,
-                  good                                  ? ""
+                  is_healthy                            ? ""
                   : hm_orders_miss_program(https, site) ? install
                                                         : add);
     }

@@ -236,8 +236,8 @@ static bool choose_by_cookie(struct choice *choice, uint64_t cookie, bool last_r
         is_exact = difference == 0;
         if (is_exact || (difference >> 16 == 0 && endpoint.state == HM_TABLE_PASSING)) {
             choice->endpoint = endpoint;
-            bool is_good = !endpoint.failing && !endpoint.removed;
-            found = (is_good ||
+            bool is_usable = !endpoint.failing && !endpoint.removed;
+            found = (is_usable ||
                      (last_resort && (endpoint.state == HM_TABLE_SUSPECT || endpoint.unseen))) &&
                     !is_out(choice, &endpoint);
         }
@@ -420,10 +420,10 @@ enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
             return !is_found          ? HM_BALANCE_GONE
                    : endpoint.removed ? HM_BALANCE_BRAKED
                    : endpoint.failing ? HM_BALANCE_FAILING
-                                      : HM_BALANCE_GOOD;
+                                      : HM_BALANCE_USABLE;
         }
     }
-    return HM_BALANCE_GOOD; /* an unreadable table is no evidence of failure */
+    return HM_BALANCE_USABLE; /* an unreadable table is no evidence of failure */
 }
 
 /* Makes a choice without recording an attempt. */
@@ -438,7 +438,7 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
         if (is_found) {
             struct hm_table_endpoint any;
             uint32_t site = choice->target->site;
-            uint32_t most = first_of(&choice->service, HM_TABLE_DRAINING);
+            uint32_t max_count = first_of(&choice->service, HM_TABLE_DRAINING);
             bool is_split = site && hm_route_endpoint(&choice->service, 0, &any) &&
                             (any.is_split || !hm_endpoint_serves(&any, site));
             choice->site = is_split ? site : 0;
@@ -449,8 +449,8 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
             }
             choice->known = known;
             found = choose_endpoint(choice);
-            is_found =
-                found || (choice->site ? pick_site_endpoint(choice, 0, most) < most : most > 0);
+            is_found = found || (choice->site ? pick_site_endpoint(choice, 0, max_count) < max_count
+                                              : max_count > 0);
         }
         if (hm_table_end(&reading)) {
             return found ? HM_OK : is_found ? HM_UNREACHABLE : HM_NOT_FOUND;

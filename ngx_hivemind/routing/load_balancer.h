@@ -82,7 +82,7 @@ uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint);
 
 /* The current catalog state of a previously chosen endpoint, from best to worst. */
 enum hm_balance_standing {
-    HM_BALANCE_GOOD, /* the endpoint is usable; includes draining endpoints and suspected hosts */
+    HM_BALANCE_USABLE, /* the endpoint is usable; includes draining endpoints and suspected hosts */
     HM_BALANCE_FAILING, /* the endpoint's check fails, or nothing listens on its port */
     HM_BALANCE_BRAKED, /* the endpoint's host failed; only the removal brake retains the endpoint */
     HM_BALANCE_GONE,   /* the endpoint no longer belongs to the service or to the target's site */

@@ -169,7 +169,7 @@ struct hm_table_details hm_table_details(const struct hm_table *table)
         const struct hm_table_header *header = header_of(table);
         details.generation = __atomic_load_n(&header->generation, __ATOMIC_ACQUIRE);
         details.bytes = __atomic_load_n(&header->size, __ATOMIC_RELAXED);
-        details.whole = __atomic_load_n(&header->whole, __ATOMIC_RELAXED);
+        details.is_complete = __atomic_load_n(&header->is_complete, __ATOMIC_RELAXED);
         details.current = __atomic_load_n(&header->current, __ATOMIC_ACQUIRE);
         details.has_rules = __atomic_load_n(&header->ruled, __ATOMIC_ACQUIRE) != 0;
     }

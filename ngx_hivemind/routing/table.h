@@ -58,7 +58,7 @@ HM_MUST_USE bool hm_table_end(const struct hm_table_reading *reading);
 struct hm_table_details {
     uint64_t generation; /* number of changes */
     uint64_t bytes;      /* memory in use or reserved */
-    bool whole;          /* the table has held the complete state at some point */
+    bool is_complete;    /* the table has held the complete state at some point */
     bool current; /* the node has the current state, so a missing route does not exist; false until
                      the node has synchronized after startup */
     bool has_rules; /* false: no route has rules (site_rules.h) */

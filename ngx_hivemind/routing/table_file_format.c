@@ -48,8 +48,8 @@ static void stop_reading(struct hm_table_file *file)
     file->reading = false;
 }
 
-/* Reads the next bytes of the file, at most `most`. */
-static enum hm_status read_next(struct hm_table_file *file, size_t most, struct hm_buf *out)
+/* Reads the next bytes of the file, at most `max_count`. */
+static enum hm_status read_next(struct hm_table_file *file, size_t max_bytes, struct hm_buf *out)
 {
     struct stat about;
     hm_buf_clear(out);
@@ -61,7 +61,7 @@ static enum hm_status read_next(struct hm_table_file *file, size_t most, struct 
     }
     uint64_t size = (uint64_t)about.st_size;
     uint64_t left = size > file->read_bytes ? size - file->read_bytes : 0;
-    size_t room = left < most ? (size_t)left : most;
+    size_t room = left < max_bytes ? (size_t)left : max_bytes;
     ssize_t got = 1;
     while (room > 0 && got > 0) {
         size_t had = out->size;
@@ -101,7 +101,7 @@ static enum hm_status load_header(struct hm_table_file *file)
     } else if (status == HM_OK && memcmp(header.data, MAGIC, 8) != 0) {
         status = HM_STALE;
     } else if (status == HM_OK) {
-        memcpy(&file->whole_bytes, header.data + 8, sizeof file->whole_bytes);
+        memcpy(&file->snapshot_bytes, header.data + 8, sizeof file->snapshot_bytes);
         file->read_bytes = HEADER_BYTES;
     }
     return status;
@@ -111,20 +111,20 @@ static enum hm_status read_on(struct hm_table_file *file, struct hm_writer *writ
 {
     HM_LOCAL(hm_buf, chunk);
     enum hm_status status = file->read_bytes == 0 ? load_header(file) : HM_OK;
-    size_t most = CHUNK_BYTES;
+    size_t max_bytes = CHUNK_BYTES;
     while (status == HM_OK && file->read_bytes > 0) {
-        status = read_next(file, most, &chunk);
+        status = read_next(file, max_bytes, &chunk);
         size_t used = status == HM_OK && chunk.size ? load_routes(hm_buf_view(&chunk), writer) : 0;
         file->read_bytes += used;
-        if (used == 0 && chunk.size == most && most < CHUNK_BYTES_MAX) {
-            most *= 2; /* the next route is larger than the chunk */
+        if (used == 0 && chunk.size == max_bytes && max_bytes < CHUNK_BYTES_MAX) {
+            max_bytes *= 2; /* the next route is larger than the chunk */
         } else if (used == 0) {
             status = status == HM_OK && chunk.size > 0 ? HM_DAMAGED : status;
             break;
         }
     }
-    if (file->read_bytes > 0 && file->read_bytes - HEADER_BYTES >= file->whole_bytes) {
-        hm_writer_whole(writer);
+    if (file->read_bytes > 0 && file->read_bytes - HEADER_BYTES >= file->snapshot_bytes) {
+        hm_writer_mark_complete(writer);
     }
     return status;
 }
@@ -178,43 +178,45 @@ static void copy_table(struct hm_table_file *file, const struct hm_table *table)
     struct hm_route route;
     uint64_t cursor = 0;
     bool begun = hm_table_begin(table, &reading);
-    hm_buf_clear(&file->whole); /* the last write may have failed before it consumed `whole` */
-    hm_buf_append(&file->whole, MAGIC, 8);
-    hm_put_u64(&file->whole, 0);
+    hm_buf_clear(
+        &file->replacement); /* the last write may have failed before it consumed `replacement` */
+    hm_buf_append(&file->replacement, MAGIC, 8);
+    hm_put_u64(&file->replacement, 0);
     while (begun && hm_table_next(&reading, &cursor, &route)) {
-        hm_buf_append(&file->whole, route.data, route.size);
+        hm_buf_append(&file->replacement, route.data, route.size);
     }
-    file->bytes = file->whole_bytes = file->whole.size - HEADER_BYTES;
-    memcpy(file->whole.data + 8, &file->whole_bytes, sizeof file->whole_bytes);
+    file->bytes = file->snapshot_bytes = file->replacement.size - HEADER_BYTES;
+    memcpy(file->replacement.data + 8, &file->snapshot_bytes, sizeof file->snapshot_bytes);
 }
 
 /* Writes the whole table to a new file, which then replaces the old one by rename. */
 static enum hm_status rewrite_file(struct hm_table_file *file)
 {
-    char beside[PATH_MAX];
-    if (snprintf(beside, sizeof beside, "%s.new", file->path) >= (int)sizeof beside) {
+    char temporary_path[PATH_MAX];
+    if (snprintf(temporary_path, sizeof temporary_path, "%s.new", file->path) >=
+        (int)sizeof temporary_path) {
         errno = ENAMETOOLONG;
         return HM_IO;
     }
-    if (unlink(beside) != 0 && errno != ENOENT) {
+    if (unlink(temporary_path) != 0 && errno != ENOENT) {
         return status_of_errno();
     }
-    int fd = open(beside, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+    int fd = open(temporary_path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd < 0) {
         return status_of_errno();
     }
-    enum hm_status status = write_out(fd, &file->whole);
+    enum hm_status status = write_out(fd, &file->replacement);
     /* Without a sync, a power failure could persist the rename but not the data. */
     if (status == HM_OK && fdatasync(fd) != 0) {
         status = status_of_errno();
     }
-    if (status == HM_OK && rename(beside, file->path) != 0) {
+    if (status == HM_OK && rename(temporary_path, file->path) != 0) {
         status = status_of_errno();
     }
     if (status != HM_OK) {
         int error = errno;
         close(fd);
-        unlink(beside);
+        unlink(temporary_path);
         errno = error;
         return status;
     }
@@ -228,7 +230,7 @@ void hm_table_file_collect(struct hm_table_file *file, struct hm_writer *writer)
     hm_buf_set(&file->changes, hm_buf_view(&writer->changes));
     hm_buf_reuse(&writer->changes, CHUNK_BYTES);
     file->bytes += file->changes.size;
-    if (!file->writing || file->bytes > 2 * file->whole_bytes + CHANGES_BYTES_MIN) {
+    if (!file->writing || file->bytes > 2 * file->snapshot_bytes + CHANGES_BYTES_MIN) {
         copy_table(file, writer->table);
     }
 }
@@ -238,7 +240,7 @@ enum hm_status hm_table_file_write(struct hm_table_file *file)
     /* The latest changes go to the old file too, because a process that follows the file finds
      * removals only there. */
     enum hm_status status = file->writing ? write_out(file->write_fd, &file->changes) : HM_OK;
-    if (status == HM_OK && file->whole.size) {
+    if (status == HM_OK && file->replacement.size) {
         stop_writing(file);
         status = rewrite_file(file);
     }
@@ -247,7 +249,7 @@ enum hm_status hm_table_file_write(struct hm_table_file *file)
         stop_writing(file);
     }
     hm_buf_reuse(&file->changes, CHUNK_BYTES);
-    hm_buf_reuse(&file->whole, 0);
+    hm_buf_reuse(&file->replacement, 0);
     errno = error;
     return status;
 }
@@ -257,5 +259,5 @@ void hm_table_file_close(struct hm_table_file *file)
     stop_reading(file);
     stop_writing(file);
     hm_buf_fini(&file->changes);
-    hm_buf_fini(&file->whole);
+    hm_buf_fini(&file->replacement);
 }

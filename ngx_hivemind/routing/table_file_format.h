@@ -15,10 +15,10 @@ struct hm_table_file {
     /* For writing. */
     bool writing;
     int write_fd;
-    uint64_t whole_bytes; /* size of the snapshot at the start of the file */
+    uint64_t snapshot_bytes; /* size of the snapshot at the start of the file */
     uint64_t bytes;
-    struct hm_buf changes; /* data for the next write to append */
-    struct hm_buf whole;   /* content of the replacement file; empty: no rewrite */
+    struct hm_buf changes;     /* data for the next write to append */
+    struct hm_buf replacement; /* content of the replacement file; empty: no rewrite */
 };
 
 /* Applies to the table what was written since the last call: the whole file at first, later what

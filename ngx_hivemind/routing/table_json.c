@@ -35,18 +35,18 @@ static bool put_service(struct hm_buf *out, const struct hm_route *route)
 static bool put_route(struct hm_buf *out, const struct hm_route *route, bool first)
 {
     struct hm_bytes name = hm_route_name(route);
-    bool whole = true;
+    bool is_complete = true;
     hm_buf_append_text(out, first ? "{\"name\":" : ",{\"name\":");
     hm_utf8_put_json(out, name.data, name.size);
     if (route->kind == HM_ROUTE_SERVICE) {
-        whole = put_service(out, route);
+        is_complete = put_service(out, route);
     } else {
         struct hm_name service = hm_route_service(route);
         hm_buf_append_text(out, ",\"service\":");
         hm_utf8_put_json(out, service.text, service.size);
     }
     hm_buf_append_text(out, "}");
-    return whole;
+    return is_complete;
 }
 
 /* Appends all routes of one kind. Each route is read separately, since a large table changes all
@@ -62,8 +62,8 @@ static enum hm_status put_kind(struct hm_buf *out, const struct hm_table *table,
         size_t size = out->size;
         next = cursor;
         bool found = hm_table_next(&reading, &next, &route);
-        bool whole = !found || route.kind != kind || put_route(out, &route, size == start);
-        if (!hm_table_end(&reading) || !whole) {
+        bool is_complete = !found || route.kind != kind || put_route(out, &route, size == start);
+        if (!hm_table_end(&reading) || !is_complete) {
             out->size = size;
             attempts++;
             continue;
@@ -84,7 +84,7 @@ enum hm_status hm_table_json(const struct hm_table *table, struct hm_buf *out)
     hm_buf_printf(out,
                   "{\"generation\":%" PRIu64 ",\"complete\":%s,\"bytes\":%" PRIu64
                   ",\"bytes_max\":%zu,\"services\":[",
-                  details.generation, details.whole ? "true" : "false", details.bytes,
+                  details.generation, details.is_complete ? "true" : "false", details.bytes,
                   table->map_bytes);
     enum hm_status status = put_kind(out, table, HM_ROUTE_SERVICE);
     if (status == HM_OK) {
@@ -124,7 +124,7 @@ void hm_table_metrics(const struct hm_table *table, const struct hm_endpoint_cou
                                              "Changes to the routing table", HM_METRIC_COUNTER, 0};
     HM_LOCAL(hm_metrics, metrics);
     struct hm_table_details details = hm_table_details(table);
-    hm_metrics_add(&metrics, &complete, NULL, 0, details.whole);
+    hm_metrics_add(&metrics, &complete, NULL, 0, details.is_complete);
     hm_metrics_add(&metrics, &bytes, NULL, 0, details.bytes);
     hm_metrics_add(&metrics, &changes, NULL, 0, details.generation);
     if (counts) {

@@ -13,7 +13,7 @@ struct hm_table_header {
     uint64_t index;  /* (offset of the index << 8) | log2(number of slots) */
     uint64_t reuses; /* how often memory of removed routes was released for new ones */
     uint64_t generation;
-    uint64_t whole;
+    uint64_t is_complete;
     uint64_t current;
     /* Number of routes with rules; raised before such a route appears, and lowered after it is
      * removed. */

@@ -45,8 +45,8 @@ const char *hm_table_state_name(enum hm_table_state state)
 
 bool hm_route_key_set(struct hm_route_key *key, enum hm_route_kind kind, struct hm_bytes name)
 {
-    size_t most = kind == HM_ROUTE_SERVICE ? HM_NAME_MAX : HM_TABLE_VHOST_MAX;
-    if (name.size == 0 || name.size > most) {
+    size_t max_length = kind == HM_ROUTE_SERVICE ? HM_NAME_MAX : HM_TABLE_VHOST_MAX;
+    if (name.size == 0 || name.size > max_length) {
         return false;
     }
     key->kind = kind;

@@ -347,15 +347,15 @@ void hm_writer_remove(struct hm_writer *writer, const struct hm_route_key *key)
     }
 }
 
-void hm_writer_whole(struct hm_writer *writer)
+void hm_writer_mark_complete(struct hm_writer *writer)
 {
-    __atomic_store_n(&header_of(writer->table)->whole, 1, __ATOMIC_RELAXED);
+    __atomic_store_n(&header_of(writer->table)->is_complete, 1, __ATOMIC_RELAXED);
 }
 
 void hm_writer_current(struct hm_writer *writer, bool current)
 {
     if (current) {
-        hm_writer_whole(writer);
+        hm_writer_mark_complete(writer);
     }
     __atomic_store_n(&header_of(writer->table)->current, current, __ATOMIC_RELEASE);
 }

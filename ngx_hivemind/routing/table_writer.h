@@ -37,6 +37,6 @@ HM_MUST_USE enum hm_status hm_writer_put(struct hm_writer *writer, struct hm_byt
 /* Removes the route of this key, if there is one. */
 void hm_writer_remove(struct hm_writer *writer, const struct hm_route_key *key);
 /* Marks the table as holding the complete cluster state. */
-void hm_writer_whole(struct hm_writer *writer);
+void hm_writer_mark_complete(struct hm_writer *writer);
 /* Marks the table as current, which implies complete, or as stale. */
 void hm_writer_current(struct hm_writer *writer, bool current);

@@ -122,7 +122,7 @@ struct hm_dns_filters *services_filters(const char *yaml)
     struct hm_conf_errors errors = {0};
     struct hm_buf file = {0};
     struct hm_buf reported = {0};
-    struct hm_conf *conf = hm_conf_new(&schema, HM_CONF_WHOLE);
+    struct hm_conf *conf = hm_conf_new(&schema, HM_CONF_STRICT);
     hm_buf_printf(&file, "filters: %s", yaml);
     hm_conf_add(conf, "filters", hm_buf_view(&file), &errors);
     struct hm_dns_filters *filters = NULL;

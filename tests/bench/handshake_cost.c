@@ -30,10 +30,9 @@ int main(void)
         uint64_t began_us = hm_thread_cpu_us();
         hm_greeting_sign(&accepts, &key, preamble, greeting);
         uint64_t greeted_us = hm_thread_cpu_us();
-        bool good =
-            hm_hello_make(&connects, &key, &key.id, preamble, greeting, hello, &seal, &peer);
+        bool ok = hm_hello_make(&connects, &key, &key.id, preamble, greeting, hello, &seal, &peer);
         uint64_t answered_us = hm_thread_cpu_us();
-        HM_ASSERT(good &&
+        HM_ASSERT(ok &&
                   hm_hello_read(&accepts, (struct hm_bytes){hello, sizeof hello}, &seal, &peer));
         accepting_us += hm_thread_cpu_us() - answered_us + greeted_us - began_us;
         connecting_us += answered_us - greeted_us;

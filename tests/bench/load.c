@@ -333,14 +333,14 @@ static double us_at(const struct load *load, size_t percent)
  * rest. */
 static void drop_held_up(struct load *load)
 {
-    size_t kept = 0;
+    size_t retained_count = 0;
     for (size_t i = 0; i < load->answer_count; i++) {
         const struct load_answer *answer = &load->answers[i];
         if (!still_within(answer->at_ns - answer->took_ns, answer->at_ns)) {
-            load->answers[kept++] = *answer;
+            load->answers[retained_count++] = *answer;
         }
     }
-    load->answer_count = kept;
+    load->answer_count = retained_count;
 }
 
 static double seconds_of(struct timeval time)

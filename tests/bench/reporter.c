@@ -1,6 +1,6 @@
 /* Role `reporter`, for the benchmark `members`. Immediately prints what its node learns: `failed
- * NAME`, `event NAME`, and `whole` when the expected number of members is reached. Uses only the
- * public module interface. */
+ * NAME`, `event NAME`, and `is_complete` when the expected number of members is reached. Uses only
+ * the public module interface. */
 #include <hivemind/module.h>
 
 #include <stdarg.h>
@@ -16,7 +16,7 @@
 
 struct reporter {
     uint64_t members; /* expected number of members */
-    bool whole;
+    bool is_complete;
 };
 
 static const struct hm_conf_key keys[] = {{.name = "members",
@@ -58,13 +58,13 @@ static void report_progress(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct reporter *reporter = hm_module_state(ctx);
     uint64_t total = hm_module_member_count(ctx);
-    bool whole = total == reporter->members;
-    if (whole && !reporter->whole) {
+    bool is_complete = total == reporter->members;
+    if (is_complete && !reporter->is_complete) {
         print_line("whole\n");
     }
-    reporter->whole = whole;
+    reporter->is_complete = is_complete;
     hm_ms interval_ms = total ? 1 + reporter->members / CLUSTER_POLLS_PER_MS : JOINING_POLL_MS;
-    hm_module_wake(ctx, whole ? HM_NEVER : now + interval_ms);
+    hm_module_wake(ctx, is_complete ? HM_NEVER : now + interval_ms);
 }
 
 static enum hm_status start(struct hm_module_ctx *ctx, struct hm_buf *error)

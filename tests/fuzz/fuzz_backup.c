@@ -70,7 +70,7 @@ static void change_sound(struct hm_bytes change, struct hm_buf *file)
             {.name = events.name, .index = index, .applied = 1, .term = 1, .bytes = state.size},
         .data = hm_buf_view(&state)};
     enum hm_status status = hm_backup_write(&writer, &piece, file);
-    HM_ASSERT(status == HM_OK && writer.is_whole);
+    HM_ASSERT(status == HM_OK && writer.is_complete);
     hm_buf_fini(&state);
 }
 

@@ -23,8 +23,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct hm_arena arena = {0};
     struct hm_conf_errors errors = {0};
     const struct hm_conf_schema *schema = example_schema(&arena);
-    struct hm_conf *one = hm_conf_new(schema, HM_CONF_WHOLE);
-    struct hm_conf *two = hm_conf_new(schema, HM_CONF_WHOLE);
+    struct hm_conf *one = hm_conf_new(schema, HM_CONF_STRICT);
+    struct hm_conf *two = hm_conf_new(schema, HM_CONF_STRICT);
     struct hm_bytes text = {data, size};
     hm_conf_add(one, "one", text, &errors);
     enum hm_status status = hm_conf_finish(one, &errors);

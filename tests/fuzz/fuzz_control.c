@@ -337,7 +337,7 @@ static void join_cluster(struct world *world)
     send(world, STRANGER,
          &HM_MSG(joined, .call = world->join_call, .cluster = CLUSTER,
                  .members_feed_position = {1, 1}, .state_feed_position = {1, 1}, .index = 1,
-                 .total = 1, .whole = true, .members = &leader, .members_count = 1));
+                 .total = 1, .is_complete = true, .members = &leader, .members_count = 1));
     pass(world, 100);
     HM_ASSERT(world->node->phase == HM_PHASE_MEMBER);
 }

@@ -147,11 +147,11 @@ static void try_content(struct hm_bytes input)
     struct hm_message request;
     input.size = input.size < HM_ENROLL_BODY_MAX ? input.size : HM_ENROLL_BODY_MAX;
     hm_enroll_build_request(&token, secret, input, frame);
-    struct hm_bytes whole = {frame, sizeof frame};
-    HM_ASSERT(hm_enroll_read(token.key_hash, whole, &read, &body) == HM_OK);
+    struct hm_bytes frame_bytes = {frame, sizeof frame};
+    HM_ASSERT(hm_enroll_read(token.key_hash, frame_bytes, &read, &body) == HM_OK);
     HM_ASSERT(hm_bytes_equal(body, input));
     hm_token_public(&token, public_key);
-    HM_ASSERT(hm_enroll_is_signed(whole, (struct hm_bytes){public_key, sizeof public_key}));
+    HM_ASSERT(hm_enroll_is_signed(frame_bytes, (struct hm_bytes){public_key, sizeof public_key}));
     if (hm_message_decode_only(body, HM_MSG_request_enroll, &arena, &request) == HM_OK) {
         decide(&request, (struct hm_bytes){public_key, sizeof public_key});
         request.request_enroll.public_key = (struct hm_bytes){public_key, sizeof public_key};

@@ -70,18 +70,18 @@ static void make_file(unsigned kind, struct hm_bytes bytes, struct hm_buf *out)
 /* Checks that every route can be found by name and decoded. Returns the number of routes. */
 static size_t check_routes(const struct hm_table *table, const struct hm_table *other)
 {
-    struct hm_table_reading reading, beside;
+    struct hm_table_reading reading, other_reading;
     struct hm_route route, same;
     struct hm_route_key key;
     uint64_t cursor = 0;
     size_t count = 0;
-    bool begun = hm_table_begin(table, &reading) && hm_table_begin(other, &beside);
+    bool begun = hm_table_begin(table, &reading) && hm_table_begin(other, &other_reading);
     HM_ASSERT(begun);
     for (; hm_table_next(&reading, &cursor, &route); count++) {
         struct hm_table_endpoint endpoint;
         HM_ASSERT(hm_route_is_sound(&route) && !route.gone);
         HM_ASSERT(hm_route_key_set(&key, route.kind, hm_route_name(&route)));
-        HM_ASSERT(hm_table_find(&beside, &key, &same) && same.size == route.size &&
+        HM_ASSERT(hm_table_find(&other_reading, &key, &same) && same.size == route.size &&
                   memcmp(same.data, route.data, route.size) == 0);
         for (uint32_t i = 0; i < route.endpoint_count; i++) {
             (void)hm_route_endpoint(&route, i, &endpoint);

@@ -55,13 +55,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     enum hm_dns_tsig_result result =
         hm_dns_tsig_verify_request(message, &left, NOW, find_key, NULL, &tsig);
     HM_ASSERT(left <= size);
-    if (result == HM_DNS_TSIG_GOOD) {
+    if (result == HM_DNS_TSIG_VALID) {
         struct hm_dns_tsig requester = tsig;
         message[2] |= 0x80;
         size_t answer_size = hm_dns_tsig_sign(&tsig, message, left, NOW);
         HM_ASSERT(answer_size <= left + HM_DNS_TSIG_BYTES_MAX);
         result = hm_dns_tsig_verify_answer(&requester, message, &answer_size, NOW);
-        HM_ASSERT(result == HM_DNS_TSIG_GOOD && answer_size == left);
+        HM_ASSERT(result == HM_DNS_TSIG_VALID && answer_size == left);
     } else if (result == HM_DNS_TSIG_BAD) {
         HM_ASSERT(hm_dns_tsig_sign(&tsig, message, left, NOW) <= left + HM_DNS_TSIG_BYTES_MAX);
     }

@@ -15,19 +15,19 @@ static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, siz
 bool sim_back_up(sim_fetch_piece *fetch_piece, void *context, struct hm_buf *out)
 {
     struct hm_backup_writer writer = {0};
-    bool good = true;
-    while (good && !writer.is_whole) {
+    bool ok = true;
+    while (ok && !writer.is_complete) {
         struct hm_arena arena = {0};
         struct hm_buf reply = {0};
         struct hm_message message;
-        good = fetch_piece(context, &writer.next, &reply) &&
-               hm_message_decode_only(hm_buf_view(&reply), HM_MSG_backup_piece, &arena, &message) ==
-                   HM_OK &&
-               hm_backup_write(&writer, &message.backup_piece, out) == HM_OK;
+        ok = fetch_piece(context, &writer.next, &reply) &&
+             hm_message_decode_only(hm_buf_view(&reply), HM_MSG_backup_piece, &arena, &message) ==
+                 HM_OK &&
+             hm_backup_write(&writer, &message.backup_piece, out) == HM_OK;
         hm_buf_fini(&reply);
         hm_arena_fini(&arena);
     }
-    return good;
+    return ok;
 }
 
 bool sim_restore(struct sim_world *world, struct hm_bytes file, struct hm_member *self,
@@ -48,19 +48,19 @@ bool sim_restore(struct sim_world *world, struct hm_bytes file, struct hm_member
                                        .node_key = hm_bytes_of_text(key_text),
                                        .history = hm_random_id(&world->random)};
     memcpy(config.public_key, key.public_key, sizeof config.public_key);
-    bool good = hm_backup_check(&check, true, next_bytes, &file, &error) == HM_OK &&
-                hm_restore_may(&check, &config, &error) == HM_OK;
-    if (good) {
+    bool ok = hm_backup_check(&check, true, next_bytes, &file, &error) == HM_OK &&
+              hm_restore_may(&check, &config, &error) == HM_OK;
+    if (ok) {
         sim_disk_wipe(disk);
-        good = hm_restore(&config, &check, write_ops, disk) == HM_OK;
+        ok = hm_restore(&config, &check, write_ops, disk) == HM_OK;
         const struct hm_view *view = hm_state_view(check.state);
         *out = (struct sim_restored){view->index, view->members_position};
     }
-    if (!good) {
+    if (!ok) {
         sim_fail(world, "a backup is not restored: %.*s", (int)error.size,
                  error.size ? (char *)error.data : "");
     }
     hm_backup_check_fini(&check);
     hm_buf_fini(&error);
-    return good;
+    return ok;
 }

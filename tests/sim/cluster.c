@@ -348,11 +348,11 @@ static void disk_done(void *context, uint64_t number, enum hm_status status)
         return;
     }
     if (node->paused_until > world->now) {
-        struct hm_buf kept = {0};
-        hm_put_u8(&kept, (uint8_t)status);
-        hm_put_u64(&kept, number);
+        struct hm_buf deferred = {0};
+        hm_put_u8(&deferred, (uint8_t)status);
+        hm_put_u64(&deferred, number);
         sim_after_with(world, node->paused_until - world->now, disk_done_late, node, node->starts,
-                       hm_buf_view(&kept));
+                       hm_buf_view(&deferred));
         return;
     }
     hm_node_disk_done(node->node, world->now, number, status);
@@ -401,12 +401,12 @@ static void receive(struct cluster *cluster, size_t to, size_t from, bool stream
     struct cluster_node *node = &cluster->nodes[to];
     struct sim_world *world = &cluster->world;
     if (node->paused_until > world->now) {
-        struct hm_buf kept = {0};
-        hm_put_u8(&kept, (uint8_t)from);
-        hm_put_u8(&kept, stream);
-        hm_buf_append(&kept, bytes.data, bytes.size);
+        struct hm_buf deferred = {0};
+        hm_put_u8(&deferred, (uint8_t)from);
+        hm_put_u8(&deferred, stream);
+        hm_buf_append(&deferred, bytes.data, bytes.size);
         sim_after_with(world, node->paused_until - world->now, receive_late, node, node->starts,
-                       hm_buf_view(&kept));
+                       hm_buf_view(&deferred));
         return;
     }
     struct hm_reader in = hm_reader_of(bytes);
@@ -478,12 +478,12 @@ static void notify_stream_state(struct cluster_node *node, size_t peer, bool up,
     struct sim_world *world = &node->cluster->world;
     struct hm_addr addr = cluster_addr(peer);
     if (node->paused_until > world->now) {
-        struct hm_buf kept = {0};
-        hm_put_u8(&kept, (uint8_t)peer);
-        hm_put_u8(&kept, up);
-        hm_put_u8(&kept, (uint8_t)why);
+        struct hm_buf deferred = {0};
+        hm_put_u8(&deferred, (uint8_t)peer);
+        hm_put_u8(&deferred, up);
+        hm_put_u8(&deferred, (uint8_t)why);
         sim_after_with(world, node->paused_until - world->now, stream_late, node, node->starts,
-                       hm_buf_view(&kept));
+                       hm_buf_view(&deferred));
         return;
     }
     if (up) {
@@ -681,7 +681,7 @@ static void boot_late(void *context, uint64_t slot, struct hm_bytes bytes)
     cluster_boot(context, slot);
 }
 
-static void kill_for_good(void *context, uint64_t slot, struct hm_bytes bytes)
+static void kill_permanently(void *context, uint64_t slot, struct hm_bytes bytes)
 {
     (void)bytes;
     struct cluster *cluster = context;
@@ -826,7 +826,7 @@ void cluster_start(struct cluster *cluster)
         cluster->workload->start(cluster);
     }
     if (cluster->host_count > 1) {
-        sim_after(world, sim_between(world, 5000, cluster->until), kill_for_good, cluster,
+        sim_after(world, sim_between(world, 5000, cluster->until), kill_permanently, cluster,
                   cluster->count - 1);
     }
     for (size_t i = 0; cluster->upgrades && i < cluster->count; i++) {

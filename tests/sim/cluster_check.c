@@ -108,7 +108,7 @@ static void check_slice(struct cluster_node *node, const struct hm_view *view)
     }
     for (uint32_t side = 0; side < 2 * slice->config.rings; side++) {
         struct hm_peer known[HM_RINGS_DEPTH];
-        size_t count = hm_partial_view_beside(slice, side / 2, side % 2 == 0, known);
+        size_t count = hm_partial_view_neighbors(slice, side / 2, side % 2 == 0, known);
         uint64_t limit = 0;
         for (size_t i = 0; i < count; i++) {
             const struct hm_id *expected =
@@ -140,7 +140,7 @@ static void check_held(struct cluster_node *node)
     }
     for (uint32_t ring = 0; ring < HM_NODE_HELD && ring < slice->config.rings; ring++) {
         struct hm_peer next[HM_RINGS_DEPTH];
-        if (hm_partial_view_beside(slice, ring, true, next) > 0) {
+        if (hm_partial_view_neighbors(slice, ring, true, next) > 0) {
             wanted[next[0].addr.ip[3] - 1] = true;
         }
     }
@@ -472,7 +472,7 @@ void cluster_check_end(struct cluster *cluster)
         } else if (view->total != running) {
             sim_fail(&cluster->world, "%s knows of %llu members, %zu nodes run",
                      node->config.name.text, (unsigned long long)view->total, running);
-        } else if (!hm_partial_view_is_whole(hm_node_slice(node->node))) {
+        } else if (!hm_partial_view_is_complete(hm_node_slice(node->node))) {
             sim_fail(&cluster->world, "%s does not know its slice", node->config.name.text);
         } else if (cluster->upgrades && i < cluster->control_count &&
                    hm_node_feature(node->node) != HM_FEATURE_LEVEL + 1) {

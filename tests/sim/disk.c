@@ -117,14 +117,14 @@ void sim_disk_set_back(struct sim_disk *disk, const struct sim_image *image)
     }
 }
 
-void sim_disk_put_aside(struct sim_disk *disk, const char *kept, const char *name,
+void sim_disk_put_aside(struct sim_disk *disk, const char *old_name, const char *name,
                         const char *const *stay)
 {
     static struct sim_image image;
     sim_disk_copy(disk, &image);
     sim_disk_wipe(disk);
     HM_EACH(image.files, image.count, file) {
-        if (strcmp(file->name, kept) == 0) {
+        if (strcmp(file->name, old_name) == 0) {
             create(disk, name, file->content);
         }
         for (size_t i = 0; stay[i]; i++) {

@@ -73,9 +73,9 @@ void sim_disk_copy(const struct sim_disk *disk, struct sim_image *out);
 /* Rolls the disk back to a snapshot. No process may be using the disk. */
 void sim_disk_set_back(struct sim_disk *disk, const struct sim_image *image);
 void sim_image_fini(struct sim_image *image);
-/* Renames the file `kept`, and deletes all other files except those in the NULL-terminated list
+/* Renames the file `is_held`, and deletes all other files except those in the NULL-terminated list
  * `stay`. */
-void sim_disk_put_aside(struct sim_disk *disk, const char *kept, const char *name,
+void sim_disk_put_aside(struct sim_disk *disk, const char *old_name, const char *name,
                         const char *const *stay);
 /* Syncs all files and returns them as a starting node reads them, unless the disk is
  * `unreadable`. The result is valid until the disk changes. */

@@ -49,8 +49,9 @@ static void crash(struct sim_faults *faults, size_t node, bool power)
     faults->hooks->crash(faults->context, node, power);
     sim_net_died(faults->net, node, power);
     /* Half of the crashed nodes restart before an election can finish. */
-    hm_ms most = sim_chance(faults->world, 500) ? 150 : 4000;
-    sim_after(faults->world, sim_between(faults->world, 10, most), restart, faults, node);
+    hm_ms max_downtime_ms = sim_chance(faults->world, 500) ? 150 : 4000;
+    sim_after(faults->world, sim_between(faults->world, 10, max_downtime_ms), restart, faults,
+              node);
 }
 
 static void cut_links(struct sim_faults *faults, enum sim_fault fault, size_t victim)
@@ -132,9 +133,10 @@ static void disturb_clock(struct sim_faults *faults, enum sim_fault fault, size_
         faults->hooks->clock_rate(faults->context, victim, permille);
         sim_after(world, sim_between(world, 500, 8000), heal_clock, faults, victim);
     } else {
-        int64_t most = INT64_C(3600000) * 48;
+        int64_t max_offset_ms = INT64_C(3600000) * 48;
         faults->hooks->clock_jump(faults->context, victim,
-                                  (int64_t)sim_between(world, 0, (uint64_t)most * 2) - most);
+                                  (int64_t)sim_between(world, 0, (uint64_t)max_offset_ms * 2) -
+                                      max_offset_ms);
     }
 }
 

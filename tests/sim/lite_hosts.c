@@ -249,9 +249,9 @@ static void stop(struct cluster_lite *lite)
     }
 }
 
-/* Applies one random event to the lite host. A stopped host restarts within `most` ms, or never if
- * `most` is 0. */
-static void happen(struct cluster_lite *lite, hm_ms most)
+/* Applies one random event to the lite host. A stopped host restarts within `max_count` ms, or
+ * never if `max_count` is 0. */
+static void happen(struct cluster_lite *lite, hm_ms max_delay_ms)
 {
     struct sim_world *world = &lite->cluster->world;
     switch (sim_between(world, 0, 3)) {
@@ -267,11 +267,11 @@ static void happen(struct cluster_lite *lite, hm_ms most)
     default:
         return;
     }
-    if (most == 0) {
+    if (max_delay_ms == 0) {
         lite->gone = true;
     } else {
         /* The restart is skipped if the host is still withdrawing. */
-        sim_after(world, sim_between(world, 10, most), boot_late, lite, 0);
+        sim_after(world, sim_between(world, 10, max_delay_ms), boot_late, lite, 0);
     }
 }
 

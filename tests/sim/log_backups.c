@@ -39,7 +39,7 @@ static void write_file(const struct hm_log_snapshot *snapshot, uint64_t index, s
     struct hm_log_name name = {0, hm_name_of("events")};
     struct hm_backup_writer writer = {0};
     struct hm_bytes state = snapshot->state;
-    while (!writer.is_whole) {
+    while (!writer.is_complete) {
         size_t left = state.size - (size_t)writer.next.offset;
         struct hm_backup_piece piece = {
             .head = {.cluster = CLUSTER, .logs = &name, .logs_count = 1},

@@ -34,17 +34,18 @@ void check_applied(struct group_node *node, uint64_t index, struct hm_bytes entr
     checker->highest = index > checker->highest ? index : checker->highest;
 }
 
-static uint64_t *kept_of(struct group_checker *checker, uint64_t index)
+static uint64_t *retained_hash_at(struct group_checker *checker, uint64_t index)
 {
-    checker->kept = sim_reach(checker->kept, &checker->kept_count, index, sizeof *checker->kept);
-    return &checker->kept[index];
+    checker->retained_hashes = sim_reach(checker->retained_hashes, &checker->retained_hash_count,
+                                         index, sizeof *checker->retained_hashes);
+    return &checker->retained_hashes[index];
 }
 
 void check_entries(struct group_node *node, const struct hm_replica *replica)
 {
     for (uint64_t index = hm_replica_oldest(replica); index <= replica->index; index++) {
         struct hm_log_item item;
-        if (!hm_retained_find(&replica->kept, index, &item)) {
+        if (!hm_retained_find(&replica->retained, index, &item)) {
             sim_fail(&node->group->world, "node %zu: entry %llu is not there, though it is kept",
                      node->slot, (unsigned long long)index);
             return;
@@ -52,7 +53,7 @@ void check_entries(struct group_node *node, const struct hm_replica *replica)
         uint64_t words[2] = {item.seq, item.time_ms};
         uint64_t hash = hm_hash(hm_hash_id(index, &item.session),
                                 (struct hm_bytes){(uint8_t *)words, sizeof words});
-        uint64_t *known = kept_of(&node->group->checker, index);
+        uint64_t *known = retained_hash_at(&node->group->checker, index);
         hash = hm_hash(hash, item.data) | 1;
         if (*known && *known != hash) {
             sim_fail(&node->group->world, "node %zu keeps another entry %llu", node->slot,
@@ -62,7 +63,7 @@ void check_entries(struct group_node *node, const struct hm_replica *replica)
     }
 }
 
-void check_kept(struct group_node *node)
+void check_retained(struct group_node *node)
 {
     if (hm_raft_snapshot_index(node->raft) > node->machine.applied) {
         return; /* a pending snapshot will replace the state */
@@ -75,7 +76,7 @@ void check_acknowledged(struct group_node *node, const struct group_client *clie
     struct hm_log_item item;
     struct hm_id session = group_session(client->number, client->opened_ms);
     if (hm_raft_snapshot_index(node->raft) <= node->machine.applied &&
-        hm_retained_find(&hm_participant_replica(node->log)->kept, index, &item) &&
+        hm_retained_find(&hm_participant_replica(node->log)->retained, index, &item) &&
         (item.seq != client->seq || !hm_id_equal(&item.session, &session))) {
         sim_fail(&node->group->world,
                  "client %zu is told that its %llu is entry %llu, which is not", client->number,
@@ -93,7 +94,7 @@ static void check_keeps_enough(struct group_node *node)
                  node->slot, (unsigned long long)hm_replica_oldest(replica),
                  (unsigned long long)expected);
     }
-    check_kept(node);
+    check_retained(node);
 }
 
 void check_installed(struct group_node *node, uint64_t index)

@@ -19,10 +19,10 @@ static void retry_request(void *context, uint64_t attempt, struct hm_bytes bytes
     }
 }
 
-static void schedule_request(struct cluster_writer *writer, hm_ms most)
+static void schedule_request(struct cluster_writer *writer, hm_ms max_delay_ms)
 {
     struct sim_world *world = &writer->cluster->world;
-    sim_after(world, sim_between(world, 1, most), retry_request, writer, writer->attempt);
+    sim_after(world, sim_between(world, 1, max_delay_ms), retry_request, writer, writer->attempt);
 }
 
 static struct hm_bytes value_of(const struct cluster_writer *writer, uint64_t seq, char text[32])
@@ -60,7 +60,7 @@ static void send_request(struct cluster_writer *writer)
 
 /* Returns true if the queried node is in the current generation. Acknowledgments from an old
  * generation may be lost. */
-static bool is_kept(const struct cluster_writer *writer)
+static bool is_current_generation(const struct cluster_writer *writer)
 {
     return hm_node_generation(writer->requested->node) == writer->cluster->generation;
 }
@@ -68,14 +68,14 @@ static bool is_kept(const struct cluster_writer *writer)
 static void acknowledged(struct cluster_writer *writer, uint64_t index)
 {
     uint64_t before = writer->acked ? writer->index[writer->acked] : 0;
-    if (index <= before && is_kept(writer)) {
+    if (index <= before && is_current_generation(writer)) {
         sim_fail(&writer->cluster->world,
                  "writer %zu: entry %llu is at %llu, the one before at %llu", writer->number,
                  (unsigned long long)writer->seq, (unsigned long long)index,
                  (unsigned long long)before);
         return;
     }
-    writer->index[++writer->acked] = is_kept(writer) ? index : 0;
+    writer->index[++writer->acked] = is_current_generation(writer) ? index : 0;
     if (writer->seq + 1 < WRITER_SEQS_MAX) {
         writer->seq++;
         schedule_request(writer, 300);
@@ -95,7 +95,8 @@ static void take_answer(struct cluster_writer *writer, const struct hm_answer *a
     if (!writer->made && answer->status == HM_DENIED) {
         sim_fail(&writer->cluster->world, "writer %zu: may not create a log", writer->number);
     } else if (!writer->made) {
-        writer->made = (answer->status == HM_OK || answer->status == HM_EXISTS) && is_kept(writer);
+        writer->made = (answer->status == HM_OK || answer->status == HM_EXISTS) &&
+                       is_current_generation(writer);
         schedule_request(writer, 300);
     } else if (answer->status == HM_OK) {
         acknowledged(writer, answer->index);

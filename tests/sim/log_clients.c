@@ -111,7 +111,7 @@ void client_answered(struct group_node *node, uint64_t token, const struct hm_ou
         return; /* the client retries, or already has a response */
     }
     if (client->reads) {
-        check_kept(node); /* all retained entries must be readable */
+        check_retained(node); /* all retained entries must be readable */
     } else {
         check_acknowledged(node, client, outcome->index);
     }

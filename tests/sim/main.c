@@ -116,9 +116,9 @@ static int replay(const struct sim_kind *kind, uint64_t seed)
 {
     struct sim_totals totals = {0};
     char why[256];
-    bool good = kind->run(seed, true, &totals, why);
-    printf("seed %llu: %s\n", (unsigned long long)seed, good ? "all invariants held" : why);
-    return !good;
+    bool passed = kind->run(seed, true, &totals, why);
+    printf("seed %llu: %s\n", (unsigned long long)seed, passed ? "all invariants held" : why);
+    return !passed;
 }
 
 int main(int argc, char **argv)

@@ -36,13 +36,13 @@ static bool check(struct story *story)
     const struct scale *scale = &story->scale;
     const struct hm_view *view = hm_state_view(scale->state);
     uint64_t living = 0;
-    bool whole = true;
+    bool converged = true;
     story->wrong = story->wrong ? story->wrong : scale->wrong;
     for (uint32_t i = 0; i < scale->count; i++) {
         const struct scale_node *node = &scale->nodes[i];
         living += !node->dead && node->life != SCALE_ABSENT;
         if (!is_in(scale, i)) {
-            whole = whole && (node->dead || node->life == SCALE_ABSENT);
+            converged = converged && (node->dead || node->life == SCALE_ABSENT);
             continue;
         }
         int known = scale_check(scale, i);
@@ -52,12 +52,12 @@ static bool check(struct story *story)
         if (node->slice.position == view->members_position && !scale_is_member(scale, i)) {
             story->wrong = "a node is in that was not let in";
         }
-        whole = whole && known == 2 && node->slice.position == view->members_position;
+        converged = converged && known == 2 && node->slice.position == view->members_position;
     }
     if (scale->totals.healthy_removed > (uint64_t)story->raised * (SCALE_CONTROLS - 1)) {
         story->wrong = "a healthy node was removed";
     }
-    return whole && view->total == living;
+    return converged && view->total == living;
 }
 
 /* Drops all input of `node`, which then suspects all its neighbors, and reconnects the previous
@@ -189,7 +189,7 @@ bool sim_members(uint64_t seed, bool loud, struct sim_totals *totals, char why[2
     totals->agreed += hm_state_view(story.scale.state)->index;
     totals->failed += story.wrong != NULL;
     snprintf(why, 256, "%s", story.wrong ? story.wrong : "");
-    bool good = story.wrong == NULL;
+    bool passed = story.wrong == NULL;
     scale_fini(&story.scale);
-    return good;
+    return passed;
 }

@@ -141,7 +141,7 @@ static bool machine_more(void *context, struct hm_buf *out)
 }
 
 /* Returns true if every marker of the padding is at the correct offset. */
-static bool is_whole(struct hm_bytes weight)
+static bool is_padding_intact(struct hm_bytes weight)
 {
     size_t at = 0;
     while (at < weight.size && weight.data[at] == (uint8_t)(at / WEIGHT_STEP)) {
@@ -163,7 +163,7 @@ static enum hm_status machine_get(void *context, struct hm_bytes state)
         machine->last_seq[i] = hm_get_u64(&in);
         machine->place[i] = hm_get_u64(&in);
     }
-    return is_whole(hm_get_bytes(&in, hm_reader_left(&in))) ? HM_OK : HM_BAD_BYTES;
+    return is_padding_intact(hm_get_bytes(&in, hm_reader_left(&in))) ? HM_OK : HM_BAD_BYTES;
 }
 
 /* Applies an append. The session layer must have filtered out duplicates. */
@@ -226,7 +226,7 @@ static void installed(struct group_node *node, uint64_t index)
     sim_trace(&node->group->world, "node %zu: snapshot at %llu", node->slot,
               (unsigned long long)index);
     check_installed(node, index);
-    check_kept(node);
+    check_retained(node);
 }
 
 /* ---- effects ---- */
@@ -330,7 +330,7 @@ static void compact(struct group_node *node)
                   (unsigned long long)hm_raft_snapshot_index(node->raft),
                   (unsigned long long)node->machine.applied);
     }
-    check_kept(node);
+    check_retained(node);
 }
 
 static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
@@ -464,10 +464,10 @@ static void disk_done(void *context, uint64_t number, enum hm_status status)
         return;
     }
     if (node->paused_until > world->now) {
-        struct hm_buf kept = {0};
-        hm_put_u8(&kept, (uint8_t)status);
+        struct hm_buf deferred = {0};
+        hm_put_u8(&deferred, (uint8_t)status);
         sim_after_with(world, node->paused_until - world->now, disk_done_late, node, number,
-                       hm_buf_view(&kept));
+                       hm_buf_view(&deferred));
         return;
     }
     if (number % 2) {
@@ -836,6 +836,6 @@ void group_fini(struct group *group)
     sim_world_fini(&group->world);
     hm_buf_fini(&group->backup);
     hm_free(group->checker.details);
-    hm_free(group->checker.kept);
+    hm_free(group->checker.retained_hashes);
     hm_free(group->checker.leaders);
 }

@@ -85,8 +85,8 @@ struct group_fact {
 };
 
 struct group_checker {
-    uint64_t *kept; /* hash of the retained entries, by index; 0: not known yet */
-    size_t kept_count;
+    uint64_t *retained_hashes; /* hash of the retained entries, by index; 0: not known yet */
+    size_t retained_hash_count;
     struct group_fact *details; /* by index */
     size_t fact_count;
     struct hm_id *leaders; /* by term */
@@ -171,7 +171,7 @@ void check_applied(struct group_node *node, uint64_t index, struct hm_bytes entr
 /* Checks that a replica has all its retained entries, and that they match on all nodes. */
 void check_entries(struct group_node *node, const struct hm_replica *replica);
 /* Performs the same check for the node's own replica. */
-void check_kept(struct group_node *node);
+void check_retained(struct group_node *node);
 /* Checks that the entry at an acknowledged index, if it is retained, is the client's entry. */
 void check_acknowledged(struct group_node *node, const struct group_client *client, uint64_t index);
 void check_installed(struct group_node *node, uint64_t index);

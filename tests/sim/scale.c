@@ -438,7 +438,7 @@ static void commit(struct scale *scale, struct hm_bytes request)
         hm_arena_fini(&arena);
     }
     for (uint32_t i = 0; i < SCALE_CONTROLS; i++) {
-        if (!hm_partial_view_is_whole(&scale->nodes[i].slice)) {
+        if (!hm_partial_view_is_complete(&scale->nodes[i].slice)) {
             want_fresh(scale, i);
         }
         drain(scale, i);
@@ -526,13 +526,13 @@ static void digest(struct scale *scale, uint32_t number)
 
 static size_t observers(void *context, const struct hm_id *target,
                         bool (*is_live)(void *live_context, const struct hm_id *id),
-                        void *live_context, struct hm_peer *out, size_t most)
+                        void *live_context, struct hm_peer *out, size_t capacity)
 {
     const struct scale *scale = context;
     const struct hm_members *members = &view_of(scale)->members;
     uint32_t numbers[HM_RINGS_MAX];
     size_t count = hm_rings_observers(&members->rings, target, is_live, live_context, numbers,
-                                      most < HM_RINGS_MAX ? most : HM_RINGS_MAX);
+                                      capacity < HM_RINGS_MAX ? capacity : HM_RINGS_MAX);
     for (size_t i = 0; i < count; i++) {
         const struct hm_member *member = hm_members_at(members, numbers[i]);
         out[i] = (struct hm_peer){member->id, member->addr};
@@ -540,10 +540,10 @@ static size_t observers(void *context, const struct hm_id *target,
     return count;
 }
 
-static size_t controls(void *context, struct hm_peer *out, size_t most)
+static size_t controls(void *context, struct hm_peer *out, size_t capacity)
 {
     (void)context;
-    for (uint32_t i = 0; i < SCALE_CONTROLS && i < most; i++) {
+    for (uint32_t i = 0; i < SCALE_CONTROLS && i < capacity; i++) {
         out[i] = peer_of(i);
     }
     return SCALE_CONTROLS;
@@ -590,7 +590,7 @@ static void answer_slice(struct scale *scale, uint32_t number, const struct hm_p
     if (node->slice.position < query->position || query->ring >= node->slice.config.rings) {
         return;
     }
-    size_t count = hm_partial_view_beside(&node->slice, query->ring, query->forward, peers);
+    size_t count = hm_partial_view_neighbors(&node->slice, query->ring, query->forward, peers);
     for (size_t i = 0; i < count; i++) {
         members[i].id = peers[i].id;
         members[i].addr = peers[i].addr;

@@ -112,7 +112,7 @@ int scale_check(const struct scale *scale, uint32_t node);
 const struct scale_news *scale_news_of(struct scale *scale, const struct hm_event *event);
 /* Returns true if every running node considers its partial view complete and current. This check
  * is fast. */
-bool scale_seems_whole(const struct scale *scale);
+bool scale_views_seem_complete(const struct scale *scale);
 /* Returns the heap usage of the process, in bytes. */
 size_t scale_heap_bytes(void);
 

@@ -14,10 +14,10 @@
 const char *hm_planted_bug;
 #endif
 
-#define SETTLE_MS 10000u
-#define WHOLE_MS  5000u /* time to complete the partial views after most nodes died */
-#define KILLED    20u   /* nodes killed in turn; gives a mean within 4 % */
-#define EVENTS    50u   /* events measured per condition */
+#define SETTLE_MS      10000u
+#define VIEW_REPAIR_MS 5000u /* time to complete the partial views after most nodes died */
+#define KILLED         20u   /* nodes killed in turn; gives a mean within 4 % */
+#define EVENTS         50u   /* events measured per condition */
 
 static int broken;
 
@@ -26,9 +26,9 @@ static void print(const char *name, double value)
     printf("%s %.6g\n", name, value);
 }
 
-static void expect(bool good, const char *what)
+static void expect(bool condition, const char *what)
 {
-    if (!good) {
+    if (!condition) {
         printf("BROKEN: %s\n", what);
         broken = 1;
     }
@@ -39,7 +39,7 @@ static void expect(bool good, const char *what)
 static double check_slices(const struct scale *scale)
 {
     size_t living = 0;
-    size_t whole = 0;
+    size_t complete_count = 0;
     for (uint32_t i = 0; i < scale->count; i++) {
         if (scale->nodes[i].dead || scale->nodes[i].life != SCALE_IN) {
             continue;
@@ -47,9 +47,9 @@ static double check_slices(const struct scale *scale)
         int known = scale_check(scale, i);
         expect(known != 0, "a slice is not that of its position");
         living++;
-        whole += known == 2;
+        complete_count += known == 2;
     }
-    return living ? (double)whole / (double)living : 1;
+    return living ? (double)complete_count / (double)living : 1;
 }
 
 static uint32_t pick_living(struct scale *scale)
@@ -216,7 +216,7 @@ static int massacre(uint32_t count, uint64_t seed, uint32_t percent)
     }
     hm_ms died = scale.now;
     uint64_t next = hm_state_view(scale.state)->members_position + 1;
-    hm_ms whole_at = 0;
+    hm_ms repaired_at = 0;
     double reached = 0;
     double needed = percent == 50 ? 1 : percent == 80 ? 0.999 : 0.99;
     size_t living = 0;
@@ -224,25 +224,26 @@ static int massacre(uint32_t count, uint64_t seed, uint32_t percent)
         living += !scale.nodes[i].dead;
     }
     scale_emit(&scale);
-    while (scale.now < died + 30000 && (whole_at == 0 || scale.now < died + WHOLE_MS)) {
+    while (scale.now < died + 30000 && (repaired_at == 0 || scale.now < died + VIEW_REPAIR_MS)) {
         scale_run(&scale, scale.now + 100);
         uint64_t members = hm_state_view(scale.state)->total;
-        if (scale.now - died == WHOLE_MS) {
+        if (scale.now - died == VIEW_REPAIR_MS) {
             reached = share_at(&scale, next);
         }
-        if (!whole_at && members == living && scale_seems_whole(&scale) &&
+        if (!repaired_at && members == living && scale_views_seem_complete(&scale) &&
             check_slices(&scale) >= 1) {
-            whole_at = scale.now;
+            repaired_at = scale.now;
         }
     }
     print("survivors", (double)living);
     print("got_the_next_event", reached);
-    print("whole_again_ms", whole_at ? (double)(whole_at - died) : -1);
+    print("whole_again_ms", repaired_at ? (double)(repaired_at - died) : -1);
     print("batches", (double)scale.totals.fail_batches);
     print("fresh_slices", (double)scale.totals.fresh_slices);
     print("members", (double)hm_state_view(scale.state)->total);
     expect(reached >= needed, "too few survivors got the next event");
-    expect(whole_at != 0 && whole_at - died <= WHOLE_MS, "the graph is not whole again in time");
+    expect(repaired_at != 0 && repaired_at - died <= VIEW_REPAIR_MS,
+           "the graph is not whole again in time");
     expect(scale.totals.healthy_removed == 0, "a healthy node was removed");
     scale_fini(&scale);
     return broken;
@@ -346,8 +347,9 @@ static int bootstrap(uint32_t count, uint64_t seed)
         }
         scale_join(&scale, i);
     }
-    while (scale.now < since + 60000 && (hm_state_view(scale.state)->total < count ||
-                                         !scale_seems_whole(&scale) || check_slices(&scale) < 1)) {
+    while (scale.now < since + 60000 &&
+           (hm_state_view(scale.state)->total < count || !scale_views_seem_complete(&scale) ||
+            check_slices(&scale) < 1)) {
         scale_run(&scale, scale.now + 50);
     }
     print("all_in_ms", (double)(scale.now - since));
@@ -381,9 +383,9 @@ static int churn(uint32_t count, uint64_t seed)
         check_slices(&scale);
     }
     scale_run(&scale, scale.now + 10000);
-    double whole = check_slices(&scale);
-    print("whole", whole);
-    expect(whole >= 1, "a slice is not whole in the end");
+    double complete_share = check_slices(&scale);
+    print("whole", complete_share);
+    expect(complete_share >= 1, "a slice is not whole in the end");
     expect(scale.totals.healthy_removed == 0, "a healthy node was removed");
     scale_fini(&scale);
     return broken;

@@ -102,10 +102,10 @@ static bool finish(struct group *group, char why[256])
         run_for(group, 14000);
         group_check_end(group);
     }
-    bool good = !group->world.failed;
+    bool passed = !group->world.failed;
     snprintf(why, 256, "%s", group->world.why);
     group_fini(group);
-    return good;
+    return passed;
 }
 
 /* Raft paper, figure 8: an entry of an older term on a majority of the disks is not committed. */
@@ -237,24 +237,25 @@ static void longer_log(struct group *group, struct group_node *a)
     run_for(group, 500);
 }
 
-static bool is_whole(struct group *group)
+static bool has_converged(struct group *group)
 {
     const struct group_node *leader = group_leader(group);
-    bool whole = leader != NULL;
-    for (size_t i = 0; whole && i < group->options.nodes; i++) {
+    bool converged = leader != NULL;
+    for (size_t i = 0; converged && i < group->options.nodes; i++) {
         const struct group_node *node = &group->nodes[i];
-        whole = node->runs && hm_raft_is_current(node->raft) &&
-                (node == leader || hm_raft_is_caught_up(leader->raft, &node->raft->config.self.id));
+        converged =
+            node->runs && hm_raft_is_current(node->raft) &&
+            (node == leader || hm_raft_is_caught_up(leader->raft, &node->raft->config.self.id));
     }
-    return whole;
+    return converged;
 }
 
 static void settle(struct group *group)
 {
     hm_ms end = group->world.now + 10000;
-    while (group->world.now < end && !is_whole(group) && sim_step(&group->world)) {
+    while (group->world.now < end && !has_converged(group) && sim_step(&group->world)) {
     }
-    if (!is_whole(group)) {
+    if (!has_converged(group)) {
         sim_fail(&group->world, "a node does not catch up");
     }
 }
@@ -463,7 +464,7 @@ int sim_scenario(const char *name, uint64_t seed)
         return 2;
     }
     char why[256];
-    bool good = scenario->run(seed, true, NULL, why);
-    printf("%s: %s\n", name, good ? "as it should be" : why);
-    return !good;
+    bool passed = scenario->run(seed, true, NULL, why);
+    printf("%s: %s\n", name, passed ? "as it should be" : why);
+    return !passed;
 }

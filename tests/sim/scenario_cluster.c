@@ -74,10 +74,10 @@ static void settle(void)
 
 static bool finish(char why[256])
 {
-    bool good = !cluster.world.failed;
+    bool passed = !cluster.world.failed;
     snprintf(why, 256, "%s", cluster.world.why);
     cluster_fini(&cluster);
-    return good;
+    return passed;
 }
 
 bool scenario_wiped_bootstrap_node(uint64_t seed, bool loud, struct sim_totals *totals,
@@ -105,12 +105,12 @@ static bool run_command(struct cluster_node *node, const struct hm_message *comm
     hm_buf_clear(&cluster.reply);
     cluster_send_request(node, CLUSTER_CONNECTION, command);
     cluster_run(&cluster, cluster.world.now + 1000);
-    bool good = hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena,
-                                       &answer) == HM_OK &&
-                answer.answer.status == HM_OK;
-    *index = good ? answer.answer.index : 0;
+    bool ok = hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena, &answer) ==
+                  HM_OK &&
+              answer.answer.status == HM_OK;
+    *index = ok ? answer.answer.index : 0;
     hm_arena_fini(&arena);
-    return good;
+    return ok;
 }
 
 static void lose_power(size_t slot, bool full)
@@ -207,9 +207,8 @@ bool scenario_cluster_not_persisted(uint64_t seed, bool loud, struct sim_totals 
         struct hm_buf bytes = {0};
         cluster_crash(&cluster, slot, false);
         sim_net_died(&cluster.net, slot, false);
-        bool good =
-            hm_data_get_identity(*sim_disk_safe(&node->disk, "identity"), &arena, &identity);
-        HM_ASSERT(good);
+        bool ok = hm_data_get_identity(*sim_disk_safe(&node->disk, "identity"), &arena, &identity);
+        HM_ASSERT(ok);
         identity.cluster = 0;
         hm_data_put_identity(&bytes, &identity);
         hm_arena_fini(&arena);
@@ -258,7 +257,7 @@ static void fall_together(struct cluster_lite *lite)
     lite_kill(lite);
     lite_boot(lite);
     hm_ms end = world->now + RETENTION_MS;
-    while (!lite->lease.kept && world->now < end && sim_step(world)) {
+    while (!lite->lease.is_held && world->now < end && sim_step(world)) {
     }
     cluster_run(&cluster, world->now + sim_between(world, 0, COMMIT_MS));
     lite_kill(lite);

@@ -31,10 +31,10 @@ static bool finish(char why[256])
         cluster_run(&cluster, cluster.world.now + 10000);
         cluster_check_end(&cluster);
     }
-    bool good = !cluster.world.failed;
+    bool passed = !cluster.world.failed;
     snprintf(why, 256, "%s", cluster.world.why);
     cluster_fini(&cluster);
-    return good;
+    return passed;
 }
 
 static void fall(size_t slot)

@@ -36,18 +36,19 @@ int fdatasync(int fd)
     return (int)syscall(SYS_fdatasync, fd);
 }
 
-int epoll_pwait(int fd, struct epoll_event *events, int most, int timeout, const sigset_t *mask)
+int epoll_pwait(int fd, struct epoll_event *events, int max_events, int timeout,
+                const sigset_t *mask)
 {
-    int count = (int)syscall(SYS_epoll_pwait, fd, events, most, timeout, mask, _NSIG / 8);
+    int count = (int)syscall(SYS_epoll_pwait, fd, events, max_events, timeout, mask, _NSIG / 8);
     if (count > 0) {
         late_ms += number_in("HIVEMIND_LATE");
     }
     return count;
 }
 
-int epoll_wait(int fd, struct epoll_event *events, int most, int timeout)
+int epoll_wait(int fd, struct epoll_event *events, int max_events, int timeout)
 {
-    return epoll_pwait(fd, events, most, timeout, NULL);
+    return epoll_pwait(fd, events, max_events, timeout, NULL);
 }
 
 time_t time(time_t *out)

@@ -52,7 +52,7 @@ enum change_kind { CREATED = 1, RENAMED = 2, REMOVED = 3, EXCHANGED = 4 };
 struct change {
     uint32_t magic;
     uint32_t kind;
-    uint64_t kept; /* N of lost/kept-N, the replaced or removed file; 0: none */
+    uint64_t backup_number; /* N of lost/kept-N, the replaced or removed file; 0: none */
     char from[NAME_BYTES];
     char to[NAME_BYTES];
 };
@@ -60,7 +60,7 @@ struct change {
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static uint8_t watched[FILES_MAX];
 static int lost = -1;
-static uint64_t kept_count;
+static uint64_t last_backup_number;
 
 /* ---- undo records ---- */
 
@@ -80,7 +80,7 @@ static bool begin(void)
         /* Number files by the clock, so that the files of an earlier process are preserved. */
         struct timespec now;
         clock_gettime(CLOCK_REALTIME, &now);
-        kept_count = (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
+        last_backup_number = (uint64_t)now.tv_sec * 1000000000u + (uint64_t)now.tv_nsec;
     }
     return lost >= 0;
 }
@@ -93,25 +93,25 @@ static bool put(const char *name, const void *head, size_t head_bytes, const voi
     if (fd < 0) {
         return false;
     }
-    uint8_t *whole = malloc(head_bytes + data_bytes);
-    if (!whole) {
+    uint8_t *record = malloc(head_bytes + data_bytes);
+    if (!record) {
         give_up("malloc");
     }
-    memcpy(whole, head, head_bytes);
+    memcpy(record, head, head_bytes);
     if (data_bytes) {
-        memcpy(whole + head_bytes, data, data_bytes);
+        memcpy(record + head_bytes, data, data_bytes);
     }
     off_t end = (off_t)syscall(SYS_lseek, fd, 0, SEEK_END);
-    ssize_t done = (ssize_t)syscall(SYS_write, fd, whole, head_bytes + data_bytes);
+    ssize_t done = (ssize_t)syscall(SYS_write, fd, record, head_bytes + data_bytes);
     int error = done < 0 ? errno : ENOSPC;
-    bool good = done == (ssize_t)(head_bytes + data_bytes);
-    if (!good && syscall(SYS_ftruncate, fd, end) != 0) {
+    bool ok = done == (ssize_t)(head_bytes + data_bytes);
+    if (!ok && syscall(SYS_ftruncate, fd, end) != 0) {
         give_up("cannot take back half a record");
     }
-    free(whole);
+    free(record);
     syscall(SYS_close, fd);
-    errno = good ? errno : error;
-    return good;
+    errno = ok ? errno : error;
+    return ok;
 }
 
 static void undo_name(char out[64], uint64_t inode)
@@ -119,7 +119,7 @@ static void undo_name(char out[64], uint64_t inode)
     snprintf(out, 64, "file-%llu", (unsigned long long)inode);
 }
 
-static void kept_name(char out[64], uint64_t number)
+static void format_backup_name(char out[64], uint64_t number)
 {
     snprintf(out, 64, "kept-%llu", (unsigned long long)number);
 }
@@ -163,9 +163,9 @@ static bool remember(int fd, uint64_t offset, uint64_t size)
         at += (uint64_t)done;
     }
     undo_name(name, (uint64_t)now.st_ino);
-    bool good = put(name, &before, sizeof before, bytes, before.size);
+    bool ok = put(name, &before, sizeof before, bytes, before.size);
     free(bytes);
-    return good;
+    return ok;
 }
 
 static void forget_file(uint64_t inode)
@@ -186,8 +186,8 @@ static void forget_changes(void)
     while (syscall(SYS_read, fd, &change, sizeof change) == (ssize_t)sizeof change) {
         char name[64];
         struct stat file;
-        kept_name(name, change.kept);
-        if (change.kept && fstatat(lost, name, &file, 0) == 0) {
+        format_backup_name(name, change.backup_number);
+        if (change.backup_number && fstatat(lost, name, &file, 0) == 0) {
             syscall(SYS_unlinkat, lost, name, 0);
             if (file.st_nlink == 1) {
                 forget_file((uint64_t)file.st_ino);
@@ -207,9 +207,9 @@ static bool note_change(int directory, enum change_kind kind, const char *from, 
     snprintf(change.from, sizeof change.from, "%s", from);
     snprintf(change.to, sizeof change.to, "%s", to);
     const char *taken = kind == REMOVED ? from : to;
-    kept_name(name, kept_count + 1);
+    format_backup_name(name, last_backup_number + 1);
     if (kind != CREATED && syscall(SYS_linkat, directory, taken, lost, name, 0) == 0) {
-        change.kept = ++kept_count;
+        change.backup_number = ++last_backup_number;
     }
     return put("dir", &change, sizeof change, NULL, 0);
 }
@@ -248,9 +248,9 @@ static int open_at(int directory, const char *name, int flags, mode_t mode)
     }
     if (inside && existed && (flags & O_TRUNC)) {
         int fd = (int)syscall(SYS_openat, directory, name, O_RDWR | O_CLOEXEC, 0);
-        bool good = fd >= 0 && remember(fd, 0, (uint64_t)before.st_size);
+        bool ok = fd >= 0 && remember(fd, 0, (uint64_t)before.st_size);
         syscall(SYS_close, fd);
-        if (!good) {
+        if (!ok) {
             return -1;
         }
     }

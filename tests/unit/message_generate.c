@@ -95,7 +95,7 @@ static void make_fields(struct hm_random *random, struct hm_arena *arena,
             make_fields(random, arena, field->items(), out + field->offset);
         } else if (field->type == HM_FIELD_LIST) {
             const struct hm_struct_fields *item = field->items();
-            uint32_t count = (uint32_t)hm_random_below(random, hm_min(field->most, 4));
+            uint32_t count = (uint32_t)hm_random_below(random, hm_min(field->max_count, 4));
             uint8_t *items = hm_arena_alloc(arena, count, item->bytes);
             *(uint8_t **)(out + field->offset) = items;
             *(uint32_t *)(out + field->count_offset) = count;

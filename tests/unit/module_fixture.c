@@ -146,7 +146,7 @@ static struct hm_buf *file_of(struct hm_module_ctx *ctx, const char *file)
     return strcmp(file, "passed") == 0      ? &ctx->passed
            : strcmp(file, "temporary") == 0 ? &ctx->temporary
            : strcmp(file, "drained") == 0   ? &ctx->drained
-                                            : &ctx->kept;
+                                            : &ctx->saved_file;
 }
 
 void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
@@ -327,7 +327,7 @@ void fixture_fini(struct hm_module_ctx *ctx)
     hm_buf_fini(&ctx->details);
     hm_buf_fini(&ctx->published);
     hm_buf_fini(&ctx->answer);
-    hm_buf_fini(&ctx->kept);
+    hm_buf_fini(&ctx->saved_file);
     hm_buf_fini(&ctx->passed);
     hm_buf_fini(&ctx->temporary);
     hm_buf_fini(&ctx->drained);

@@ -37,7 +37,7 @@ struct hm_module_ctx {
     hm_rejection_handler *on_rejections;
     uint64_t seq;         /* sequence number of the published config */
     struct hm_buf answer; /* the last answer, printed; "report SEQ ADDR" for a report of a change */
-    struct hm_buf kept;
+    struct hm_buf saved_file;
     struct hm_buf passed;    /* content of the file with this name */
     struct hm_buf temporary; /* content of the file with this name */
     uint64_t boot;

@@ -76,7 +76,7 @@ struct cluster {
     size_t waits[NODES_MAX];     /* reports of waiting for other control nodes */
     size_t warnings;             /* warnings in the log */
     size_t unreached;            /* warnings about an unreachable joining node */
-    bool marked[NODES_MAX];      /* the data directory has the file `first_member` */
+    bool marked[NODES_MAX];      /* the data directory has the file `founder` */
     struct hm_buf reply;         /* the last reply on a control connection */
     bool as_owner;               /* commands come from root */
     struct hm_buf enrolled;      /* the response to the last enrollment with a join token */

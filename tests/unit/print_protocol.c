@@ -44,8 +44,8 @@ static void describe_messages(struct hm_buf *out)
     hm_buf_append_text(out, "| " #field " | " #type " | " doc " |\n");
 #define HM_NEST(type, field, doc)                                                                  \
     hm_buf_append_text(out, "| " #field " | " #type " | " doc " |\n");
-#define HM_LIST(type, field, most, doc)                                                            \
-    hm_buf_printf(out, "| %s | list of %s, at most %u | %s |\n", #field, #type, (unsigned)(most), doc);
+#define HM_LIST(type, field, max_count, doc)                                                            \
+    hm_buf_printf(out, "| %s | list of %s, at most %u | %s |\n", #field, #type, (unsigned)(max_count), doc);
 #include "core/wire/messages.def"
 #include "core/wire/undef.h"
     /* clang-format on */

@@ -127,7 +127,7 @@ static enum hm_status apply_config(struct hm_catalog *catalog, struct hm_catalog
     uint32_t count = config->addresses_count;
     hm_catalog_drop_addresses(config, catalog->own);
     if (config->addresses_count < count) {
-        held.whole = hm_bytes_copy(state->config);
+        held.original = hm_bytes_copy(state->config);
     }
     entry->ended = !hm_id_is_none(&entry->host.lease_holder) && config->addresses_count == 0;
     hm_host_table_count(&catalog->entries, entry, &state->version, shared);
@@ -657,9 +657,9 @@ bool hm_catalog_vhost(const struct hm_catalog *catalog, struct hm_bytes vhost,
     struct hm_vacant_vhost reserved;
     for (size_t i = 0; !record && i < catalog->withdrawn_count; i++) {
         if (hm_bytes_equal(catalog->withdrawn[i].vhost, vhost)) {
-            bool is_kept = hm_view_reserved(catalog->view, vhost, &reserved);
-            *service = is_kept ? reserved.service : *service;
-            return is_kept;
+            bool is_reserved = hm_view_reserved(catalog->view, vhost, &reserved);
+            *service = is_reserved ? reserved.service : *service;
+            return is_reserved;
         }
     }
     return record && hm_name_set(service, (const char *)record->value.data, record->value.size);

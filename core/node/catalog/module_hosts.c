@@ -79,9 +79,9 @@ static void visit_host(const struct hm_catalog_host *host, uint64_t index,
                        hm_module_host_visitor *visit, void *context)
 {
     const struct hm_host_config *config = host->config;
-    size_t most = config->services_count * hm_max(config->addresses_count, 1);
-    struct instances instances = {.items = hm_alloc(most + 1, sizeof *instances.items),
-                                  .addrs = hm_alloc(most + 1, sizeof *instances.addrs)};
+    size_t capacity = config->services_count * hm_max(config->addresses_count, 1);
+    struct instances instances = {.items = hm_alloc(capacity + 1, sizeof *instances.items),
+                                  .addrs = hm_alloc(capacity + 1, sizeof *instances.addrs)};
     for (uint32_t i = 0; i < config->services_count; i++) {
         hm_catalog_instances_of(host, &config->services[i], &host->addr, add_instance, &instances);
     }

@@ -72,8 +72,8 @@ enum hm_status hm_packed_config_read(struct hm_bytes bytes, struct hm_held *out)
 
 void hm_packed_config_write(const struct hm_held *held, struct hm_buf *out)
 {
-    if (held->whole.size) {
-        hm_buf_append(out, held->whole.data, held->whole.size);
+    if (held->original.size) {
+        hm_buf_append(out, held->original.data, held->original.size);
     } else { /* a config has only one valid encoding, so these are the received bytes */
         hm_message_encode(
             out, &(struct hm_message){.kind = HM_MSG_host_config, .host_config = held->config});
@@ -83,7 +83,7 @@ void hm_packed_config_write(const struct hm_held *held, struct hm_buf *out)
 
 void hm_packed_config_fini(struct hm_held *held)
 {
-    hm_bytes_free(held->whole);
+    hm_bytes_free(held->original);
     hm_bytes_free(held->signature);
     hm_free(held->memory);
     *held = (struct hm_held){0};

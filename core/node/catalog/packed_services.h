@@ -11,7 +11,7 @@ struct hm_held {
     size_t bytes;                 /* size of `memory` */
     struct hm_host_config config; /* its lists and texts are in `memory` */
     /* The received bytes, if addresses were removed from `config`; owned. */
-    struct hm_bytes whole;
+    struct hm_bytes original;
     struct hm_bytes signature; /* the host's signature, as appended to a pushed config; owned */
 };
 

@@ -370,8 +370,8 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_feed_position pla
     if (first && node->now < node->strict_until) {
         return false;
     }
-    struct hm_feed_position kept = {node->view->state_epoch, node->view->state_position};
-    if (!hm_initial_sync_has_reached_quorum(node) && hm_feed_is_ahead(kept, place)) {
+    struct hm_feed_position cached_position = {node->view->state_epoch, node->view->state_position};
+    if (!hm_initial_sync_has_reached_quorum(node) && hm_feed_is_ahead(cached_position, place)) {
         return true;
     }
     if (first && node->provenance.records == HM_STATE_FROM_PEER &&
@@ -445,14 +445,14 @@ void hm_initial_sync_on_page(struct hm_node *node, const struct hm_sender *sende
     /* A control node without a quorum may lag far behind, so try the consumers first. */
     bool is_early = needs_control(node) && !hm_initial_sync_has_reached_quorum(node) &&
                     node->now >= node->strict_until;
-    struct hm_feed_position kept = {node->view->state_epoch, node->view->state_position};
+    struct hm_feed_position cached_position = {node->view->state_epoch, node->view->state_position};
     bool may_resume_from_cache = !needs_control(node) && node->state_as_of_ms &&
                                  !bootstrap->loads && bootstrap->tries > TRIES_BEFORE_CACHE;
     if (page->status == HM_OK && may_resume_from_cache &&
-        hm_feed_is_ahead(kept, page->state_feed_position)) {
+        hm_feed_is_ahead(cached_position, page->state_feed_position)) {
         /* No source is as recent as the cached state, so this node resumes from the cached
          * state. */
-        hm_feed_start(&node->feeds[HM_FEED_STATE], kept);
+        hm_feed_start(&node->feeds[HM_FEED_STATE], cached_position);
         hm_feed_set_history(&node->feeds[HM_FEED_STATE], &node->own_view.history);
         end_bootstrap(node);
         return;

@@ -55,15 +55,15 @@ static bool is_current(const struct hm_node *node)
 /* Returns true if the state has changed since the last write, or if that write failed. */
 static bool has_changed(const struct hm_node *node)
 {
-    const struct hm_state_cache *kept = node->state_cache;
-    return hm_data_copy_has_failed(node) || kept->last.epoch != node->view->state_epoch ||
-           kept->last.position != node->view->state_position ||
-           kept->members != node->view->members_position;
+    const struct hm_state_cache *cache = node->state_cache;
+    return hm_data_copy_has_failed(node) || cache->last.epoch != node->view->state_epoch ||
+           cache->last.position != node->view->state_position ||
+           cache->members != node->view->members_position;
 }
 
 static void write_copy(struct hm_node *node)
 {
-    struct hm_state_cache *kept = node->state_cache;
+    struct hm_state_cache *cache = node->state_cache;
     HM_LOCAL(hm_arena, arena);
     struct hm_buf content = {0};
     struct hm_message message = HM_MSG(state_snapshot);
@@ -71,11 +71,12 @@ static void write_copy(struct hm_node *node)
     message.state_snapshot.time_ms = wall_ms(node);
     hm_data_put_checked(&content, &message);
     hm_ms wait = content.size * 1000 / BYTES_PER_S;
-    kept->write_at = node->now + hm_max(wait, WAIT_LEAST_MS);
+    cache->write_at = node->now + hm_max(wait, WAIT_LEAST_MS);
     if (hm_data_save_copy(node, HM_NODE_STATE_FILE, &content)) {
-        kept->last = (struct hm_feed_position){node->view->state_epoch, node->view->state_position};
-        kept->members = node->view->members_position;
-        kept->renew_at = node->now + RENEW_MS;
+        cache->last =
+            (struct hm_feed_position){node->view->state_epoch, node->view->state_position};
+        cache->members = node->view->members_position;
+        cache->renew_at = node->now + RENEW_MS;
     }
 }
 
@@ -88,20 +89,20 @@ void hm_state_cache_write(struct hm_node *node)
 
 static hm_ms copy_deadline(const struct hm_node *node)
 {
-    const struct hm_state_cache *kept = node->state_cache;
-    return !is_current(node) ? HM_NEVER : has_changed(node) ? kept->write_at : kept->renew_at;
+    const struct hm_state_cache *cache = node->state_cache;
+    return !is_current(node) ? HM_NEVER : has_changed(node) ? cache->write_at : cache->renew_at;
 }
 
 static void tick_copy(struct hm_node *node)
 {
-    struct hm_state_cache *kept = node->state_cache;
+    struct hm_state_cache *cache = node->state_cache;
     if (node->now < copy_deadline(node)) {
         return;
     }
     if (has_changed(node) || !hm_swim_is_cut_off(&node->swim)) {
         write_copy(node);
     } else { /* this node may be isolated, so its state may be outdated */
-        kept->renew_at = node->now + WAIT_LEAST_MS;
+        cache->renew_at = node->now + WAIT_LEAST_MS;
     }
 }
 
@@ -216,13 +217,13 @@ void hm_state_cache_drop(struct hm_node *node)
     if (!is_member_without_feeds || !serves || hm_data_copy_is_in_flight(node)) {
         return;
     }
-    struct hm_state_cache *kept = node->state_cache;
-    if (!kept->is_dropped) {
+    struct hm_state_cache *cache = node->state_cache;
+    if (!cache->is_dropped) {
         notify_roles(node, HM_CHANGE_INVALIDATED);
     }
-    if (!kept->is_dropped || (hm_data_copy_has_failed(node) && node->now >= kept->write_at)) {
-        kept->is_dropped = true;
-        kept->write_at = node->now + REMOVE_AGAIN_MS;
+    if (!cache->is_dropped || (hm_data_copy_has_failed(node) && node->now >= cache->write_at)) {
+        cache->is_dropped = true;
+        cache->write_at = node->now + REMOVE_AGAIN_MS;
         (void)hm_data_save_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
     } else if (!hm_data_copy_has_failed(node)) {
         /* Otherwise the restart would load the file again. */

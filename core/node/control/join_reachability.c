@@ -51,7 +51,7 @@ static enum hm_reach_result try_witnesses(struct hm_node *node, const struct hm_
     }
     if (2 * reach->reached_by >= reach->witnesses) {
         reach->returns = false;
-        return HM_REACH_GOOD;
+        return HM_REACH_OK;
     }
     return node->now < reach->until ? HM_REACH_OPEN : HM_REACH_NO_WITNESSES;
 }
@@ -66,7 +66,7 @@ enum hm_reach_result hm_join_reachability_try(struct hm_node *node, const struct
         reach->requested = true;
     }
     if (reach->datagram && reach->stream) {
-        return reach->returns ? try_witnesses(node, joiner, call, reach) : HM_REACH_GOOD;
+        return reach->returns ? try_witnesses(node, joiner, call, reach) : HM_REACH_OK;
     }
     if (node->now >= reach->until) {
         return reach->stream ? HM_REACH_NO_DATAGRAMS : HM_REACH_NO_STREAM;

@@ -21,7 +21,7 @@ struct hm_joiner_probe {
 
 enum hm_reach_result {
     HM_REACH_OPEN, /* not known yet */
-    HM_REACH_GOOD,
+    HM_REACH_OK,
     HM_REACH_NO_DATAGRAMS, /* only TCP works */
     HM_REACH_NO_STREAM,
     HM_REACH_NO_WITNESSES, /* most observers cannot reach the joiner over UDP */

@@ -27,8 +27,8 @@ static void fill_digest(const struct hm_node *node, const struct hm_join *join,
     size_t count =
         node->is_control ? hm_rings_slice(&members->rings, &join->member.id, numbers) : 0;
     if (join->member.feeds & HM_MEMBER_CARRIES_STATE) {
-        count += hm_rings_beside(&members->state_rings, 0, &join->member.id, true, numbers + count,
-                                 members->state_rings.count);
+        count += hm_rings_neighbors(&members->state_rings, 0, &join->member.id, true,
+                                    numbers + count, members->state_rings.count);
     }
     const struct hm_member *own = hm_members_find(members, &join->member.id);
     digest->members_feed_position =
@@ -36,11 +36,11 @@ static void fill_digest(const struct hm_node *node, const struct hm_join *join,
     digest->state_feed_position = hm_feed_current_position(&node->feeds[HM_FEED_STATE]);
     digest->index = node->view->index;
     digest->total = node->view->total;
-    digest->whole = node->is_control;
-    size_t most = count + 1;
-    most += HM_SUM(join->wanted, join->wanted_count, one,
-                   hm_members_count_role(members, one->name.text));
-    digest->members = hm_arena_alloc(arena, most, sizeof *digest->members);
+    digest->is_complete = node->is_control;
+    size_t capacity = count + 1;
+    capacity += HM_SUM(join->wanted, join->wanted_count, one,
+                       hm_members_count_role(members, one->name.text));
+    digest->members = hm_arena_alloc(arena, capacity, sizeof *digest->members);
     if (own) {
         digest->members[digest->members_count++] = *own;
     }

@@ -223,19 +223,19 @@ static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
         waiting->secret ? waiting->secret << 16 | (uint16_t)waiting->call : waiting->call;
     enum hm_reach_result result =
         waiting->is_probed ? hm_join_reachability_try(node, &waiting->peer, call, &waiting->reach)
-                           : HM_REACH_GOOD;
+                           : HM_REACH_OK;
     if (result == HM_REACH_OPEN) {
         hm_ms next = hm_min(waiting->reach.next_at, waiting->reach.until);
         joins->reach_at = hm_min(next, joins->reach_at);
         return true;
     }
-    if (result == HM_REACH_GOOD &&
+    if (result == HM_REACH_OK &&
         !hm_clone_detection_is_allowed(node, &waiting->peer, waiting->call, &waiting->former)) {
         hm_ms next = waiting->former.next_at;
         joins->reach_at = hm_min(next, joins->reach_at);
         return true;
     }
-    if (result == HM_REACH_GOOD) {
+    if (result == HM_REACH_OK) {
         waiting->reached = true;
         plan_flush(node);
         return true;
@@ -525,7 +525,7 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
                               const struct hm_outcome *outcome)
 {
     struct hm_join_requests *joins = node->join_requests;
-    size_t kept = 0;
+    size_t retained_count = 0;
     if (is_unsettled(outcome) && !hm_node_is_leader(node)) {
         hm_join_requests_rest(node);
         return;
@@ -544,10 +544,10 @@ void hm_join_requests_decided(struct hm_node *node, uint64_t batch,
                 waiting.alone = true;
                 joins->flush_at = node->now;
             }
-            joins->items[kept++] = waiting;
+            joins->items[retained_count++] = waiting;
         }
     }
-    joins->count = kept;
+    joins->count = retained_count;
 }
 
 /* ---- leader changes ---- */

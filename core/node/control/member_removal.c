@@ -31,22 +31,23 @@ static struct hm_peer peer_at(const struct hm_members *members, uint32_t number)
 
 static size_t list_observers(void *context, const struct hm_id *target,
                              bool (*is_live)(void *live_context, const struct hm_id *id),
-                             void *live_context, struct hm_peer *out, size_t most)
+                             void *live_context, struct hm_peer *out, size_t capacity)
 {
     const struct hm_node *node = context;
     const struct hm_members *members = &node->view->members;
     uint32_t numbers[HM_RINGS_MAX];
     size_t count = hm_rings_observers(&members->rings, target, is_live, live_context, numbers,
-                                      most < HM_RINGS_MAX ? most : HM_RINGS_MAX);
+                                      capacity < HM_RINGS_MAX ? capacity : HM_RINGS_MAX);
     for (size_t i = 0; i < count; i++) {
         out[i] = peer_at(members, numbers[i]);
     }
     return count;
 }
 
-static size_t list_control_nodes(void *context, struct hm_peer *out, size_t most)
+static size_t list_control_nodes(void *context, struct hm_peer *out, size_t capacity)
 {
-    return hm_peers_with_role(context, "control", out, most < CONTROLS_MAX ? most : CONTROLS_MAX);
+    return hm_peers_with_role(context, "control", out,
+                              capacity < CONTROLS_MAX ? capacity : CONTROLS_MAX);
 }
 
 static bool find_member(void *context, const struct hm_id *id, struct hm_peer *out)

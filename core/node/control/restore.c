@@ -148,8 +148,8 @@ static enum hm_status check_rejoin(const struct hm_backup_head *head, struct hm_
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_node_identity was;
-    bool good = hm_data_get_identity(content, &arena, &was);
-    if (!good) {
+    bool is_valid = hm_data_get_identity(content, &arena, &was);
+    if (!is_valid) {
         hm_buf_printf(error,
                       "the file " HM_NODE_REJOIN_FILE
                       " in the data directory is corrupt: set `data_dir` to another directory");
@@ -293,14 +293,14 @@ static enum hm_status restore_announcements(const struct restoring *restoring,
     if (has_host_state &&
         hm_message_decode_only(state.config, HM_MSG_host_config, &arena, &served) == HM_OK) {
         struct hm_message message = HM_MSG(node_announcements);
-        struct hm_node_announcements *kept = &message.node_announcements;
+        struct hm_node_announcements *saved = &message.node_announcements;
         HM_LOCAL(hm_buf, bytes);
-        kept->services =
-            hm_arena_alloc(&arena, served.host_config.services_count + 1, sizeof *kept->services);
+        saved->services =
+            hm_arena_alloc(&arena, served.host_config.services_count + 1, sizeof *saved->services);
         HM_EACH(served.host_config.services, served.host_config.services_count, service) {
             if (!is_declared(config->declared, config->declared_count, &service->name)) {
-                kept->services[kept->services_count] = *service;
-                kept->services[kept->services_count++].draining = false;
+                saved->services[saved->services_count] = *service;
+                saved->services[saved->services_count++].draining = false;
             }
         }
         hm_message_encode(&bytes, &message);

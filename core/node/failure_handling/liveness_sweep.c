@@ -5,12 +5,12 @@
 #include "core/base/hash.h"
 #include "core/node/runtime/peers.h"
 
-#define SPARED_MS  15000u /* initial grace period; a working member follows much sooner */
-#define SIGN_MS    10000u /* grace period after a message from the old generation */
-#define STEP_MS    20u
-#define STEP_MOST  64u  /* members that are pinged in one step */
-#define ROUND_MS   500u /* interval after the first round; later intervals are longer */
-#define ROUND_MOST 16u  /* maximum interval, in units of ROUND_MS */
+#define SPARED_MS         15000u /* initial grace period; a working member follows much sooner */
+#define SIGN_MS           10000u /* grace period after a message from the old generation */
+#define STEP_MS           20u
+#define STEP_PINGS_MAX    64u  /* members that are pinged in one step */
+#define ROUND_MS          500u /* interval after the first round; later intervals are longer */
+#define ROUND_BACKOFF_MAX 16u  /* maximum interval, in units of ROUND_MS */
 
 struct hm_roll_entry {
     struct hm_id id;
@@ -98,7 +98,7 @@ static void go_on(struct hm_node *node)
     struct hm_liveness_sweep *roll = node->liveness_sweep;
     unsigned requested = 0;
     roll->next_at = node->now + STEP_MS;
-    while (roll->missing && roll->next < roll->count && requested < STEP_MOST) {
+    while (roll->missing && roll->next < roll->count && requested < STEP_PINGS_MAX) {
         struct hm_roll_entry *entry = &roll->entries[roll->next++];
         if (!entry->follows) {
             call_member(node, entry);
@@ -106,7 +106,7 @@ static void go_on(struct hm_node *node)
         }
     }
     if (roll->missing && roll->next == roll->count) {
-        unsigned apart = roll->round < 4 ? 1u << roll->round : ROUND_MOST;
+        unsigned apart = roll->round < 4 ? 1u << roll->round : ROUND_BACKOFF_MAX;
         roll->next = 0;
         roll->round++;
         roll->next_at = node->now + (hm_ms)apart * ROUND_MS;

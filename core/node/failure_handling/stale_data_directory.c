@@ -91,10 +91,10 @@ static void check_named_logs(struct hm_node *node)
 {
     struct hm_stale_data_directory *disk = node->stale_data_directory;
     if (!disk->checked) {
-        const struct hm_disk_file *kept =
-            HM_FIND(node->kept, node->kept_count, file, strcmp(file->name, MARK_FILE) == 0);
-        if (kept) {
-            recall_mark(node, kept->content);
+        const struct hm_disk_file *saved_file = HM_FIND(node->module_files, node->module_file_count,
+                                                        file, strcmp(file->name, MARK_FILE) == 0);
+        if (saved_file) {
+            recall_mark(node, saved_file->content);
         }
         if (disk->reported) {
             hm_named_logs_note_forgotten(node);

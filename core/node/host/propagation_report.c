@@ -211,7 +211,7 @@ void hm_propagation_report_members(struct hm_node *node, struct hm_call *call,
     }
 }
 
-void hm_propagation_report_nobody(struct hm_node *node, const struct hm_call *call)
+void hm_propagation_report_no_destination(struct hm_node *node, const struct hm_call *call)
 {
     handle_members(node, call->id, NULL);
 }

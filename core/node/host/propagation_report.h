@@ -19,4 +19,4 @@ void hm_propagation_report_on_version(struct hm_node *node, const struct hm_send
 void hm_propagation_report_members(struct hm_node *node, struct hm_call *call,
                                    const struct hm_message *answer);
 void hm_propagation_report_request(struct hm_node *node, struct hm_call *call);
-void hm_propagation_report_nobody(struct hm_node *node, const struct hm_call *call);
+void hm_propagation_report_no_destination(struct hm_node *node, const struct hm_call *call);

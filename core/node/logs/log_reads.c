@@ -7,7 +7,7 @@
 
 #define PAGE_ENTRIES         4096u
 #define PAGE_BYTES           (1u << 20) /* this size plus one entry of any size fits into a message */
-#define WAIT_MOST_MS         30000u
+#define WAIT_MAX_MS          30000u
 #define SESSION_PREFIX_BYTES 9u /* bytes shown: the timestamp, and 18 of the 74 random bits */
 
 bool hm_log_reads_is_shortened(const struct hm_id *session)
@@ -21,13 +21,14 @@ static void fill_page(const struct hm_replica *replica, const struct hm_log_read
 {
     uint64_t from = read->from ? read->from : page->oldest;
     uint64_t to = read->to && read->to < page->newest ? read->to : page->newest;
-    size_t most = to >= from && to - from < PAGE_ENTRIES ? (size_t)(to - from) + 1 : PAGE_ENTRIES;
+    size_t max_entries =
+        to >= from && to - from < PAGE_ENTRIES ? (size_t)(to - from) + 1 : PAGE_ENTRIES;
     size_t bytes = 0;
     page->next = from;
-    page->items = hm_arena_alloc(arena, to >= from ? most : 0, sizeof *page->items);
-    for (uint64_t i = from; i <= to && page->items_count < most && bytes < PAGE_BYTES; i++) {
+    page->items = hm_arena_alloc(arena, to >= from ? max_entries : 0, sizeof *page->items);
+    for (uint64_t i = from; i <= to && page->items_count < max_entries && bytes < PAGE_BYTES; i++) {
         struct hm_log_item *item = &page->items[page->items_count];
-        if (!hm_retained_find(&replica->kept, i, item)) {
+        if (!hm_retained_find(&replica->retained, i, item)) {
             break; /* a snapshot is about to replace the entries */
         }
         page->items_count++;
@@ -93,5 +94,5 @@ void hm_log_reads_wait(struct hm_node *node, const struct hm_request *request,
                        const struct hm_named *named)
 {
     uint32_t wait_ms = request->message->log_read.wait_ms;
-    hm_incoming_hold(node, request, named->id, hm_min(wait_ms, WAIT_MOST_MS), answer_read);
+    hm_incoming_hold(node, request, named->id, hm_min(wait_ms, WAIT_MAX_MS), answer_read);
 }

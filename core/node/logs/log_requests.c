@@ -40,9 +40,9 @@ struct hm_log_calls {
 #define CUT_OFF_MS     2500u /* three attempts; a lock holder must learn of a partition quickly */
 #define PASSED_ON_MS \
     4000u /* timeout for a forwarded call: less than the forwarding node's timeout */
-#define HOPS_MAX      3u
-#define RETRY_MOST_MS 400u
-#define REMOTE_MS     800u /* timeout of a request to a remote leader */
+#define HOPS_MAX     3u
+#define RETRY_MAX_MS 400u
+#define REMOTE_MS    800u /* timeout of a request to a remote leader */
 /* Attempts before a log is reported as not found; it may just have been created on another node. */
 #define UNKNOWN_TRIES 4u
 #define FOLLOW_MS     500u /* how long a remote replica waits for an entry: less than REMOTE_MS */
@@ -529,7 +529,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
 static void try_call(struct hm_node *node, struct hm_call *call, struct hm_message *message)
 {
     hm_ms wait = (hm_ms)HM_RETRY_STEP_MS * ++call->attempt;
-    wait = hm_min(wait, RETRY_MOST_MS);
+    wait = hm_min(wait, RETRY_MAX_MS);
     hm_calls_try_at(&node->calls, call, node->now + wait);
     send_on(node, call, message);
 }
@@ -674,7 +674,7 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
     bool record =
         message->kind == HM_MSG_log_change && message->log_change.what < HM_LOG_CHANGE_TRANSFER;
     bool lists = message->kind == HM_MSG_log_list;
-    bool knows_nobody = !node->control.logs && node->view->members.count == 0;
+    bool has_no_members = !node->control.logs && node->view->members.count == 0;
     if (write && write->data.size > DATA_BYTES_MAX) {
         hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
                                   "an entry can have at most %u bytes, but this entry has %zu",
@@ -704,7 +704,7 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");
     } else if (targets_event_log(message) && !hm_leader_query_is_allowed(node, request)) {
         return;
-    } else if (knows_nobody || ((record || lists) && !has_event_log(node))) {
+    } else if (has_no_members || ((record || lists) && !has_event_log(node))) {
         hm_outgoing_forward(node, request->token, message);
     } else if (lists) {
         list_logs(node, request);

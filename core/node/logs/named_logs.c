@@ -57,12 +57,12 @@ bool hm_named_logs_is_carrier(const struct hm_listed_log *log, const struct hm_m
 }
 
 size_t hm_named_logs_carriers(const struct hm_node *node, const struct hm_listed_log *log,
-                              struct hm_peer *out, size_t most)
+                              struct hm_peer *out, size_t capacity)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
     size_t count = 0;
-    while (count < most && (member = hm_members_next(&node->view->members, "control", &walk))) {
+    while (count < capacity && (member = hm_members_next(&node->view->members, "control", &walk))) {
         if (!hm_id_equal(&member->id, &node->id) && hm_named_logs_is_carrier(log, member)) {
             out[count++] = (struct hm_peer){member->id, member->addr};
         }

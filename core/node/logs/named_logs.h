@@ -54,10 +54,10 @@ bool hm_named_logs_are_recovered(const struct hm_node *node);
  * if there is one, and is not excluded. */
 HM_MUST_USE bool hm_named_logs_is_carrier(const struct hm_listed_log *log,
                                           const struct hm_member *member);
-/* Stores up to `most` other members that should replicate the log in `out`, and returns their
+/* Stores up to `max_count` other members that should replicate the log in `out`, and returns their
  * count. */
 size_t hm_named_logs_carriers(const struct hm_node *node, const struct hm_listed_log *log,
-                              struct hm_peer *out, size_t most);
+                              struct hm_peer *out, size_t capacity);
 /* Handles the effects of named logs, except answers. */
 void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *effect);
 /* Transfers the leadership of named logs before the node stops. */

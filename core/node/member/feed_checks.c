@@ -20,9 +20,9 @@
 
 struct hm_feed_checks {
     struct feed_check {
-        struct hm_feed_position good;  /* events up to this position are verified */
-        struct hm_feed_position known; /* this node's position at the time of the check */
-        unsigned ahead;                /* consecutive responses that were behind `known` */
+        struct hm_feed_position verified; /* events up to this position are verified */
+        struct hm_feed_position known;    /* this node's position at the time of the check */
+        unsigned ahead;                   /* consecutive responses that were behind `known` */
     } items[HM_FEED_COUNT];
     hm_ms check_at;
     unsigned silent; /* consecutive unanswered checks */
@@ -47,17 +47,17 @@ bool hm_feed_checks_are_silent(const struct hm_node *node)
 static void query_control(struct hm_node *node, uint8_t number, const struct hm_peer *control)
 {
     struct feed_check *check = &node->feed_checks->items[number];
-    struct hm_feed_position *good = &check->good;
+    struct hm_feed_position *verified = &check->verified;
     const struct hm_feed *feed = &node->feeds[number];
     struct hm_feed_position first = hm_feed_position_at(feed, feed->first_held - 1);
-    if (hm_feed_is_ahead(first, *good) || hm_feed_is_ahead(*good, feed->place)) {
-        *good = first; /* the feed was restarted, or has dropped events */
+    if (hm_feed_is_ahead(first, *verified) || hm_feed_is_ahead(*verified, feed->place)) {
+        *verified = first; /* the feed was restarted, or has dropped events */
     }
     /* While this node is ahead, it pulls from its own position, so that only a control node with
      * a quorum responds (feeds.c). */
     hm_io_queue_send(
         node, control,
-        &HM_MSG(feed_pull, .feed = number, .after = check->ahead ? check->known : *good));
+        &HM_MSG(feed_pull, .feed = number, .after = check->ahead ? check->known : *verified));
 }
 
 /* Reads verified events again, because control nodes that were rolled back assign the same
@@ -67,11 +67,11 @@ static void reread_events(struct hm_node *node, uint8_t number, const struct hm_
 {
     const struct feed_check *check = &node->feed_checks->items[number];
     const struct hm_feed *feed = &node->feeds[number];
-    if (check->good.position >= feed->first_held && !check->ahead &&
+    if (check->verified.position >= feed->first_held && !check->ahead &&
         node->now >= node->strict_until) {
-        uint64_t held = check->good.position - feed->first_held + 1;
+        uint64_t held = check->verified.position - feed->first_held + 1;
         struct hm_feed_position after =
-            hm_feed_position_at(feed, check->good.position - hm_min(held, BACK));
+            hm_feed_position_at(feed, check->verified.position - hm_min(held, BACK));
         hm_io_queue_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = after));
     }
 }
@@ -153,8 +153,9 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     }
     struct hm_feed_position end =
         hm_feed_position_at(feed, range->after.position + range->events_count);
-    if (range->after.position <= check->good.position && hm_feed_is_ahead(end, check->good)) {
-        check->good = end;
+    if (range->after.position <= check->verified.position &&
+        hm_feed_is_ahead(end, check->verified)) {
+        check->verified = end;
         if (hm_feed_is_ahead(feed->place, end)) {
             query_control(node, range->feed, from); /* the events did not fit into one response */
         }

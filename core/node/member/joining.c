@@ -28,7 +28,7 @@
 #include <string.h>
 
 #define BACKOFF_FIRST_MS 100u
-#define BACKOFF_MOST_MS  2000u
+#define BACKOFF_MAX_MS   2000u
 #define SILENT_MS        3000u /* after this time without a response, the likely cause is logged */
 #define ANSWER_MS        1000u /* an address that has not responded by then is skipped */
 #define APPLY_MS         10u   /* interval for checking whether the log is applied */
@@ -526,7 +526,7 @@ static void tick_joining(struct hm_node *node)
     }
     hm_ms wait = joining->backoff_ms + hm_random_below(&node->random, joining->backoff_ms);
     joining->request_at = node->now + wait;
-    joining->backoff_ms = hm_min(2 * joining->backoff_ms, BACKOFF_MOST_MS);
+    joining->backoff_ms = hm_min(2 * joining->backoff_ms, BACKOFF_MAX_MS);
     /* Until every address under `join` has been tried once, wait at most 1 s, regardless of the
      * backoff. */
     if (joining->request_at > node->now + ANSWER_MS && joining->next < node->config.join_count) {
@@ -540,7 +540,8 @@ void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest)
     hm_generation_adopt(node, digest->generation);
     /* Control nodes learn the members from the log. Unverified members never replace the members
      * from a control node. */
-    if (!node->is_control && (digest->whole || node->provenance.members != HM_STATE_FROM_CONTROL)) {
+    if (!node->is_control &&
+        (digest->is_complete || node->provenance.members != HM_STATE_FROM_CONTROL)) {
         hm_known_members_apply_digest(node, digest);
     }
     hm_data_save_identity(node);

@@ -105,7 +105,7 @@ void hm_known_members_reach(struct hm_node *node, uint64_t position)
 
 /* ---- replacing all members ---- */
 
-static void start_slice(struct hm_node *node, const struct hm_members *members, bool whole)
+static void start_slice(struct hm_node *node, const struct hm_members *members, bool is_complete)
 {
     HM_AUTO_FREE struct hm_peer *peers = hm_alloc(members->count, sizeof *peers);
     for (size_t i = 0; i < members->count; i++) {
@@ -114,7 +114,7 @@ static void start_slice(struct hm_node *node, const struct hm_members *members, 
     bool in = hm_members_find(members, &node->id) != NULL;
     hm_partial_view_start(&node->slice, node->now, node->view->members_position,
                           node->view->total - (in && node->view->total > 0), peers, members->count,
-                          whole);
+                          is_complete);
 }
 
 /* Control nodes have the rings of all members, and so can compute their slice at any time. */
@@ -186,21 +186,22 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
     for (uint32_t i = 0; i < digest->members_count; i++) {
         hm_members_put(&view->members, &digest->members[i]);
     }
-    if (node->consumes && digest->whole) { /* only control nodes know all members */
+    if (node->consumes && digest->is_complete) { /* only control nodes know all members */
         forget_absent(node, before, before_count);
     }
     hm_free(before);
-    node->known_members->fresh_by_joining = node->known_members->fresh_by_joining && !digest->whole;
+    node->known_members->fresh_by_joining =
+        node->known_members->fresh_by_joining && !digest->is_complete;
     node->known_members->outrun_since = 0;
-    node->provenance.members = digest->whole ? HM_STATE_FROM_CONTROL : HM_STATE_FROM_PEER;
-    start_slice(node, &view->members, digest->whole);
+    node->provenance.members = digest->is_complete ? HM_STATE_FROM_CONTROL : HM_STATE_FROM_PEER;
+    start_slice(node, &view->members, digest->is_complete);
     forget_useless(node);
     if (!continues_feed) {
         hm_feed_start(feed, digest->members_feed_position);
     }
     hm_feed_set_history(feed, &digest->history);
     hm_known_members_reload(node);
-    if (digest->whole) { /* only control nodes retain past events */
+    if (digest->is_complete) { /* only control nodes retain past events */
         /* A node that has just started has missed no events, even if a forged join in its name
          * claimed otherwise. */
         if (hm_user_events_delivered(node).position) {
@@ -242,8 +243,8 @@ static size_t add_state_links(const struct hm_node *node, struct hm_peer *peers,
     const struct hm_members *members = &node->view->members;
     for (uint32_t side = 0; side < 2 * node->config.rings; side++) {
         uint32_t number;
-        if (hm_rings_beside(&members->state_rings, side / 2, &node->id, side % 2 == 0, &number,
-                            1) == 0) {
+        if (hm_rings_neighbors(&members->state_rings, side / 2, &node->id, side % 2 == 0, &number,
+                               1) == 0) {
             continue;
         }
         const struct hm_member *member = hm_members_at(members, number);
@@ -266,7 +267,7 @@ static void hold_subjects(struct hm_node *node)
     struct hm_addr wanted[HM_NODE_HELD] = {{0}};
     struct hm_peer peers[HM_RINGS_DEPTH];
     for (uint32_t ring = 0; ring < HM_NODE_HELD && ring < node->config.rings; ring++) {
-        if (hm_partial_view_beside(&node->slice, ring, true, peers) > 0) {
+        if (hm_partial_view_neighbors(&node->slice, ring, true, peers) > 0) {
             wanted[ring] = peers[0].addr;
         }
     }
@@ -293,7 +294,7 @@ static void refresh_slices(struct hm_node *node)
     node->known_members->changed = false;
     hm_required_roles_schedule_check(node);
     if (node->is_control && node->view->cluster &&
-        (!node->slice.started || !hm_partial_view_is_whole(&node->slice))) {
+        (!node->slice.started || !hm_partial_view_is_complete(&node->slice))) {
         look_up_slice(node);
     }
     size_t count = hm_partial_view_subjects(&node->slice, peers);
@@ -322,7 +323,8 @@ static void refresh_slices(struct hm_node *node)
  * has gaps. */
 static bool accepts_slice_from(const struct hm_node *node, const struct hm_id *sender)
 {
-    return !node->is_control && !node->carries_state && !hm_partial_view_is_whole(&node->slice) &&
+    return !node->is_control && !node->carries_state &&
+           !hm_partial_view_is_complete(&node->slice) &&
            hm_partial_view_holds(&node->slice, sender);
 }
 
@@ -359,7 +361,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sen
     if (query->ring >= node->config.rings || node->slice.position < query->position) {
         return; /* this node lags behind the sender, which will retry */
     }
-    size_t count = hm_partial_view_beside(&node->slice, query->ring, query->forward, peers);
+    size_t count = hm_partial_view_neighbors(&node->slice, query->ring, query->forward, peers);
     for (size_t i = 0; i < count; i++) {
         const struct hm_member *member = hm_members_find(&node->view->members, &peers[i].id);
         if (!member) {
@@ -399,7 +401,7 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
 {
     struct hm_known_members *slices = node->known_members;
     struct hm_feed_position ours = hm_feed_current_position(&node->feeds[HM_FEED_MEMBERS]);
-    bool replaces_unverified = digest->whole && hm_trust_has_unverified_members(node) &&
+    bool replaces_unverified = digest->is_complete && hm_trust_has_unverified_members(node) &&
                                (!node->consumes || hm_initial_sync_has_reached_quorum(node));
     if (node->is_control || !hm_feed_is_ahead(ours, digest->members_feed_position) ||
         replaces_unverified) {
@@ -415,7 +417,7 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
         return true;
     }
     slices->outrun_since = slices->outrun_since ? slices->outrun_since : node->now;
-    if (!digest->whole || node->now < slices->outrun_since + CATCH_UP_MS) {
+    if (!digest->is_complete || node->now < slices->outrun_since + CATCH_UP_MS) {
         return true;
     }
     node->doubts_until = node->now + DOUBT_MS;

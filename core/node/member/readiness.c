@@ -68,14 +68,14 @@ static bool is_responsive(const struct hm_node *node, const struct hm_id *id)
                                           hm_swim_incarnation(&node->swim, id) > 0);
 }
 
-enum finding { RESPONSIVE, UNRESPONSIVE, GONE, NOBODY };
+enum finding { RESPONSIVE, UNRESPONSIVE, GONE, NO_PEER };
 
 /* Returns the best state among all members that have the role. */
 static enum finding find_role(const struct hm_node *node, const char *role)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
-    enum finding found = NOBODY;
+    enum finding found = NO_PEER;
     while (found != RESPONSIVE && (member = hm_members_next(&node->view->members, role, &walk))) {
         bool gone = hm_swim_state(&node->swim, &member->id) == HM_SWIM_STATE_GONE;
         enum finding one = is_responsive(node, &member->id) ? RESPONSIVE
@@ -149,7 +149,7 @@ static void check_required_role(struct hm_node *node, struct hm_required_role *r
     }
     if (found == RESPONSIVE) {
         live = true;
-    } else if (found == NOBODY || (found == GONE && node->now >= role->gone_at + CALM_MS)) {
+    } else if (found == NO_PEER || (found == GONE && node->now >= role->gone_at + CALM_MS)) {
         live = false;
     }
     if (live != role->live && node->ready_reported) {

@@ -94,7 +94,7 @@ bool hm_trust_sync_accepts_digest(struct hm_node *node, const struct hm_sender *
     if (!hm_joining_is_own_call(node, digest->call)) {
         return false;
     }
-    if (digest->whole) {
+    if (digest->is_complete) {
         hm_trust_request_list(node, &sender->peer);
         hm_joining_distrust(node, &sender->peer.addr);
         return false;

@@ -10,7 +10,7 @@ void hm_trust_sync_on_list(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);
 /* Returns true if this response to a join may be processed. A consumer's digest is accepted only
  * if no control node has responded for a second, and only for this node's cluster and
- * generation. A digest that claims to be complete (`whole`) is accepted only from a trusted
+ * generation. A digest that claims to be complete (`is_complete`) is accepted only from a trusted
  * control node. */
 HM_MUST_USE bool hm_trust_sync_accepts_digest(struct hm_node *node, const struct hm_sender *sender,
                                               const struct hm_joined *digest);

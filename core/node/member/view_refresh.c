@@ -164,8 +164,8 @@ bool hm_view_refresh_on_digest(struct hm_node *node, const struct hm_joined *dig
     bool wants_digest = node->phase == HM_PHASE_MEMBER &&
                         node->known_members->fresh_at != HM_NEVER && !is_unsolicited;
     bool is_response = digest->call == node->known_members->fresh_call || is_later;
-    bool is_usable = digest->status == HM_OK && digest->whole && digest->cluster == node->cluster &&
-                     digest->generation == node->generation;
+    bool is_usable = digest->status == HM_OK && digest->is_complete &&
+                     digest->cluster == node->cluster && digest->generation == node->generation;
     if (!wants_digest || !is_response || !is_usable || hm_known_members_outrun(node, digest)) {
         return false;
     }

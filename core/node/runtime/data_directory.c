@@ -61,7 +61,7 @@ bool hm_data_save_copy(struct hm_node *node, const char *file, struct hm_buf *co
     *content = (struct hm_buf){0};
     disk->copy = ++disk->number_last;
     hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_DISK,
-                                                 .beside = true,
+                                                 .is_background = true,
                                                  .ops = &write->op,
                                                  .op_count = 1,
                                                  .number = disk->copy});
@@ -128,11 +128,11 @@ bool hm_data_get_identity(struct hm_bytes content, struct hm_arena *arena,
                           struct hm_node_identity *out)
 {
     struct hm_message message;
-    bool good = hm_data_get_checked(content, HM_MSG_node_identity, arena, &message);
-    if (good) {
+    bool is_valid = hm_data_get_checked(content, HM_MSG_node_identity, arena, &message);
+    if (is_valid) {
         *out = message.node_identity;
     }
-    return good;
+    return is_valid;
 }
 
 struct hm_addr hm_node_last_address(struct hm_bytes identity)
@@ -173,10 +173,10 @@ static size_t list_known(const struct hm_node *node, struct hm_addr *out)
     size_t count = hm_peers_with_role(node, "control", peers, HM_NODE_KNOWN_MAX);
     if (!node->is_control) {
         size_t consumers = hm_peers_consumers(node, &node->id, peers + count, CONSUMERS_KNOWN);
-        size_t most = HM_NODE_KNOWN_MAX - consumers;
-        if (count > most) {
-            memmove(peers + most, peers + count, consumers * sizeof *peers);
-            count = most;
+        size_t max_count = HM_NODE_KNOWN_MAX - consumers;
+        if (count > max_count) {
+            memmove(peers + max_count, peers + count, consumers * sizeof *peers);
+            count = max_count;
         }
         count += consumers;
     }

@@ -138,8 +138,8 @@ struct hm_node {
     hm_ms token_refused_at[64];
 
     struct hm_module_ctx *modules;
-    struct hm_disk_file *kept; /* the modules' files, as read at startup; owned */
-    size_t kept_count;
+    struct hm_disk_file *module_files; /* the modules' files, as read at startup; owned */
+    size_t module_file_count;
 
     struct hm_subsystem_sets subsystems;
     /* The state of each subsystem, node->NAME, which is opaque to the other subsystems. */

@@ -12,7 +12,7 @@
 #include "core/node/runtime/trusted_nodes.h"
 #include "core/wire/role_request.h"
 
-#define RETRY_MOST_MS 2000u
+#define RETRY_MAX_MS 2000u
 /* Retry delay after a refused connection, multiplied by the number of attempts. */
 #define REFUSED_MS  5u
 #define HASTY_TRIES 20u
@@ -22,8 +22,8 @@
 #define LEAVE_MS      5000u
 #define COMMAND_MS    5000u
 /* Maximum timeout of a command; less than the 60 s after which a request is dropped. */
-#define COMMAND_MOST_MS 50000u
-#define MOVES_MS        3000u /* deadline extension while a large message makes progress */
+#define COMMAND_MAX_MS 50000u
+#define MOVES_MS       3000u /* deadline extension while a large message makes progress */
 /* Timeout of an ordered attempt through a control node, which does not report a failed receiver. */
 #define RELAYED_MS    4000u
 #define RELAYED_BYTES 32u /* RELAYED_MS grows by 1 ms per this many bytes */
@@ -200,7 +200,7 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     call->peer = to;
     call->attempt++;
     hm_ms wait = HM_RETRY_STEP_MS * call->attempt;
-    wait = hm_min(wait, RETRY_MOST_MS);
+    wait = hm_min(wait, RETRY_MAX_MS);
     hm_calls_try_at(&node->calls, call, is_submit(node, call) ? node->now + wait : HM_NEVER);
 }
 
@@ -278,7 +278,7 @@ void hm_outgoing_command(struct hm_node *node, uint64_t token, enum hm_call_kind
                                   node->config.name.text);
         return;
     }
-    uint32_t wait_ms = hm_min(timeout_ms ? timeout_ms : COMMAND_MS, COMMAND_MOST_MS);
+    uint32_t wait_ms = hm_min(timeout_ms ? timeout_ms : COMMAND_MS, COMMAND_MAX_MS);
     hm_outgoing_submit(node, request, kind, token, node->now + wait_ms);
 }
 
@@ -376,7 +376,7 @@ static struct hm_call *add_request(struct hm_node *node, enum hm_call_kind kind,
 {
     struct hm_call *call = hm_calls_add(&node->calls, kind, user, deadline);
     ((struct hm_node_call *)call)->whom = *whom;
-    ((struct hm_node_call *)call)->latest = node->now + COMMAND_MOST_MS;
+    ((struct hm_node_call *)call)->latest = node->now + COMMAND_MAX_MS;
     return call;
 }
 
@@ -408,7 +408,7 @@ static uint32_t wait_of(const struct hm_whom *whom)
     return whom->wait_ms ? whom->wait_ms : FORWARD_MS;
 }
 
-enum hm_status hm_outgoing_why_nobody(const struct hm_node *node, struct hm_buf *reason)
+enum hm_status hm_outgoing_explain_no_destination(const struct hm_node *node, struct hm_buf *reason)
 {
     if (node->control.logs && node->cluster) {
         hm_buf_printf(
@@ -444,7 +444,7 @@ void hm_outgoing_forward_to_whom(struct hm_node *node, uint64_t token, const str
     struct hm_peer peer;
     if (!pick_target(node, whom, 1, &peer)) {
         HM_LOCAL(hm_buf, reason);
-        enum hm_status status = hm_outgoing_why_nobody(node, &reason);
+        enum hm_status status = hm_outgoing_explain_no_destination(node, &reason);
         hm_incoming_answer_status(node, token, status, "%s", hm_buf_text(&reason));
         return;
     }

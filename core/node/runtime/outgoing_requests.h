@@ -60,7 +60,8 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
                               struct hm_peer *out);
 /* Explains why no destination is available: returns the status, and appends a message to
  * `reason`. */
-enum hm_status hm_outgoing_why_nobody(const struct hm_node *node, struct hm_buf *reason);
+enum hm_status hm_outgoing_explain_no_destination(const struct hm_node *node,
+                                                  struct hm_buf *reason);
 /* Passes a response to the `answered` callback of its call. */
 void hm_outgoing_on_reply(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message);

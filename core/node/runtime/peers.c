@@ -22,12 +22,12 @@ struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label
 }
 
 size_t hm_peers_with_role(const struct hm_node *node, const char *role, struct hm_peer *out,
-                          size_t most)
+                          size_t capacity)
 {
     struct hm_members_walk walk = {0};
     const struct hm_member *member;
     size_t count = 0;
-    while (count < most && (member = hm_members_next(&node->view->members, role, &walk))) {
+    while (count < capacity && (member = hm_members_next(&node->view->members, role, &walk))) {
         out[count++] = (struct hm_peer){member->id, member->addr};
     }
     return count;
@@ -57,14 +57,14 @@ bool hm_peers_is_only_voter(const struct hm_node *node)
 }
 
 size_t hm_peers_consumers(const struct hm_node *node, const struct hm_id *behind,
-                          struct hm_peer *out, size_t most)
+                          struct hm_peer *out, size_t capacity)
 {
     const struct hm_members *members = &node->view->members;
     size_t all = members->state_rings.count;
     HM_AUTO_FREE uint32_t *numbers = hm_alloc(all, sizeof *numbers);
     size_t count = 0;
-    all = hm_rings_beside(&members->state_rings, 0, behind, true, numbers, all);
-    for (size_t i = 0; i < all && count < most; i++) {
+    all = hm_rings_neighbors(&members->state_rings, 0, behind, true, numbers, all);
+    for (size_t i = 0; i < all && count < capacity; i++) {
         const struct hm_member *member = hm_members_at(members, numbers[i]);
         if (member->feeds & HM_MEMBER_CONSUMES) {
             out[count++] = (struct hm_peer){member->id, member->addr};

@@ -34,7 +34,7 @@ static bool may_receive(enum hm_policy_rank rank, struct hm_bytes payload, bool 
     if (!hm_envelope_get(&in, &sender)) {
         return false;
     }
-    struct hm_reader whole = in;
+    struct hm_reader message_reader = in;
     enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
     if ((hm_io_action_is_feed_datagram(kind) || kind == HM_MSG_feed_range) && rank > HM_TO_READER &&
         hm_io_action_feed_of(in) != HM_FEED_MEMBERS) {
@@ -48,7 +48,7 @@ static bool may_receive(enum hm_policy_rank rank, struct hm_bytes payload, bool 
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     return (is_outcome || kind == HM_MSG_joined || kind == HM_MSG_records_page) &&
-           hm_message_decode(&whole, &arena, &message) == HM_OK &&
+           hm_message_decode(&message_reader, &arena, &message) == HM_OK &&
            may_receive_refusal(rank, &message);
 }
 

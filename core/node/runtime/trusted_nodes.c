@@ -37,8 +37,8 @@ static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
     char text[HM_KEY_TEXT_BYTES];
     memcpy(seed.bytes, node->config.key_seed, sizeof seed.bytes);
     hm_wipe(node->config.key_seed, sizeof node->config.key_seed);
-    bool good = !file || hm_key_parse(file->content, &seed) == HM_OK;
-    if (good) {
+    bool is_valid = !file || hm_key_parse(file->content, &seed) == HM_OK;
+    if (is_valid) {
         hm_node_key_init(&node->trust->key, seed.bytes);
         hm_key_format(&seed, text);
         if (!file) {
@@ -47,7 +47,7 @@ static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
     }
     hm_wipe(text, sizeof text);
     hm_key_wipe(&seed);
-    return good;
+    return is_valid;
 }
 
 /* Returns true if the node needs a new key, because the cluster has bound the stored key to the
@@ -238,8 +238,8 @@ void hm_trust_renew(struct hm_node *node)
         }
         hm_arena_clear(&arena);
     }
-    size_t count =
-        hm_rings_beside(&view->members.state_rings, 0, &node->id, true, others, HM_COUNT(others));
+    size_t count = hm_rings_neighbors(&view->members.state_rings, 0, &node->id, true, others,
+                                      HM_COUNT(others));
     HM_EACH(others, count, number) {
         const struct hm_member *one = hm_members_at(&view->members, *number);
         if (!hm_peers_is_control(node, &one->id)) {

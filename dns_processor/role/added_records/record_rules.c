@@ -294,7 +294,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
         for (uint32_t i = 0; i < change->own.count; i++) {
             uint16_t type = change->own.sets[i].type;
             if (type != HM_DNS_DS && type != HM_DNS_A && type != HM_DNS_AAAA &&
-                type != HM_DNS_CNAME) { /* check_beside reports CNAME conflicts */
+                type != HM_DNS_CNAME) { /* check_alias_conflict reports CNAME conflicts */
                 hm_buf_printf(
                     &change->why,
                     "%s has %s records, which the new record would hide: remove them first",
@@ -341,7 +341,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
 
 /* Rejects a CNAME that would coexist with other records (RFC 2181, section 10.1), and a second
  * CNAME or DNAME. */
-static enum hm_status check_beside(struct hm_dns_name_change *change)
+static enum hm_status check_alias_conflict(struct hm_dns_name_change *change)
 {
     struct hm_dns_static *own = &change->own;
     bool is_cname = change->type == HM_DNS_CNAME;
@@ -392,7 +392,8 @@ static enum hm_status check_form(struct hm_dns_name_change *change)
 enum hm_status hm_dns_name_change_add(struct hm_dns_name_change *change)
 {
     enum hm_status (*const checks[])(struct hm_dns_name_change *) = {
-        check_form, check_cluster, check_other_zones, check_above, check_below, check_beside};
+        check_form,  check_cluster, check_other_zones,
+        check_above, check_below,   check_alias_conflict};
     for (size_t i = 0; i < HM_COUNT(checks); i++) {
         enum hm_status status = checks[i](change);
         if (status != HM_OK) {

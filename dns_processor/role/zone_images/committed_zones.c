@@ -315,14 +315,14 @@ static void publish_zones(struct hm_dns *dns)
         const struct hm_dnssec_signer *signer;
         bool has_keys = find_signer(dns, zone->name, &signer);
         zone->waits =
-            has_keys && (!zone->is_whole || !has_room || waits_for_answers(dns, zone, signer));
+            has_keys && (!zone->is_complete || !has_room || waits_for_answers(dns, zone, signer));
         if (has_keys && !zone->waits) {
             publish_zone(dns, zone, signer);
             continue;
         }
         zone->late_since = zone->is_late ? zone->late_since : committed->serial;
         zone->is_late = true;
-        if (zone->waits && zone->is_whole) {
+        if (zone->waits && zone->is_complete) {
             committed->publish_at = hm_module_now(dns->ctx) + PUBLISH_AGAIN_MS;
         }
     }
@@ -421,7 +421,7 @@ static struct hm_dns_committed_zone *find_composed(const struct hm_dns_committed
 /* Removes the images of zones that are not needed any more. */
 static void sift_published(struct hm_dns_committed_zones *committed)
 {
-    size_t kept = 0;
+    size_t retained_count = 0;
     HM_SCOPED_LOCK(&committed->lock);
     hm_index_fini(&committed->by_apex);
     for (size_t i = 0; i < committed->published_count; i++) {
@@ -430,14 +430,15 @@ static void sift_published(struct hm_dns_committed_zones *committed)
         const struct hm_dns_committed_zone *zone =
             find_composed(committed, &published->apex, &index);
         if (published->received || (zone && zone->is_needed)) {
-            hm_index_add(&committed->by_apex, hm_dns_apex_hash(&published->apex), (uint32_t)kept);
-            committed->published[kept++] = published;
+            hm_index_add(&committed->by_apex, hm_dns_apex_hash(&published->apex),
+                         (uint32_t)retained_count);
+            committed->published[retained_count++] = published;
             continue;
         }
         /* The publisher frees the zone after its pending jobs. */
         hm_dns_writer_run(committed->publisher, free_published, published);
     }
-    committed->published_count = kept;
+    committed->published_count = retained_count;
 }
 
 static void remove_all(struct hm_dns_committed_zones *committed)
@@ -588,7 +589,7 @@ enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name
     }
     size_t index;
     struct hm_dns_committed_zone *zone = find_composed(committed, apex, &index);
-    if (!zone || !zone->is_whole) {
+    if (!zone || !zone->is_complete) {
         return zone ? HM_BUSY : HM_NOT_FOUND;
     }
     hm_dns_build_serial(zone->composer.build, committed->serial);
@@ -642,9 +643,9 @@ static void compose_some(struct hm_dns_committed_zones *committed, hm_ms now)
 {
     for (size_t i = 0; i < committed->zone_count; i++) {
         struct hm_dns_committed_zone *zone = committed->zones[i];
-        if (!zone->is_whole) {
+        if (!zone->is_complete) {
             hm_dns_committed_zone_compose(zone);
-            committed->publish_at = zone->is_whole ? now + 1 : committed->publish_at;
+            committed->publish_at = zone->is_complete ? now + 1 : committed->publish_at;
         }
     }
 }
@@ -665,7 +666,7 @@ static hm_ms committed_deadline(const struct hm_dns *dns)
     const struct hm_dns_committed_zones *committed = dns->committed_zones;
     hm_ms next = hm_min(committed->publish_at, committed->next_check_at);
     for (size_t i = 0; i < committed->zone_count; i++) {
-        next = committed->zones[i]->is_whole ? next : 0;
+        next = committed->zones[i]->is_complete ? next : 0;
     }
     return dns->complete ? next : HM_NEVER;
 }

@@ -102,17 +102,17 @@ const struct hm_dns_image *hm_dns_committed_zone_image(struct hm_dns_committed_z
 static void compose_slice(struct hm_dns_committed_zone *zone, struct hm_dns_slice *slice)
 {
     hm_ms now = hm_module_now(zone->composer.dns->ctx);
-    bool whole = hm_dns_synthesis_continue(&zone->composer, slice);
+    bool is_complete = hm_dns_synthesis_continue(&zone->composer, slice);
     HM_EACH(zone->composed, zone->composed_count, composed) {
         if (composed->fresh && !composed->sharing) {
             add_names(composed, &composed->fresh);
         }
-        while (composed->fresh && whole && hm_dns_slice_is_open(slice, now)) {
+        while (composed->fresh && is_complete && hm_dns_slice_is_open(slice, now)) {
             apply_some_differences(composed, slice);
         }
-        whole = whole && !composed->fresh;
+        is_complete = is_complete && !composed->fresh;
     }
-    zone->is_whole = whole;
+    zone->is_complete = is_complete;
 }
 
 void hm_dns_committed_zone_compose(struct hm_dns_committed_zone *zone)
@@ -230,7 +230,7 @@ void hm_dns_committed_zone_follow(struct hm_dns_committed_zone *zone,
     struct hm_dns_slice slice = {0};
     if (hm_dns_synthesis_follow(&zone->composer, note)) {
         hm_dns_committed_zone_rebuild(zone);
-    } else if (zone->is_whole) {
+    } else if (zone->is_complete) {
         /* Build before the next event, because each event is one step of the history. */
         compose_slice(zone, &slice);
     }

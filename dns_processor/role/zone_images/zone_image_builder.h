@@ -23,9 +23,9 @@ struct hm_dns_committed_zone {
     struct hm_dns_composed *composed; /* the zone first, then its reverse zones */
     size_t composed_count;
     struct hm_dns_slice *slice;
-    bool is_whole;  /* all names are built, so images are available */
-    bool is_needed; /* its images are published; false: they are kept for an export only */
-    bool waits;     /* its images will be published soon */
+    bool is_complete; /* all names are built, so images are available */
+    bool is_needed;   /* its images are published; false: they are kept for an export only */
+    bool waits;       /* its images will be published soon */
     /* Its images were not published at the end of an event; `late_since` is the serial of the first
      * such event. */
     bool is_late;

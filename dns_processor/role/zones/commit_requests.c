@@ -71,7 +71,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
                      "remove the setting and reload again");
     } else {
         zone->commits = zone->commits || zone->agreement != HM_DNS_ZONE_AGREED;
-        zone->edits.whole = true;
+        zone->edits.commit_all = true;
         zone->write_at = 0;
         dns->zones.write_at = 0;
         HM_DNS_CALL_SUBSYSTEMS(commit_zone, dns, zone->name)

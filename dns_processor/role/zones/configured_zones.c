@@ -126,8 +126,8 @@ static bool edit_file(struct hm_dns_configured_zone *zone, const struct hm_dns_z
 /* Resets the write state of a zone. `edited` is set if a reload changed its settings. */
 static void restart_writes(struct hm_dns_configured_zone *zone, bool reload, bool edited)
 {
-    zone->edits.whole = zone->edits.whole || zone->agreement == HM_DNS_ZONE_UNSOUND;
-    zone->commits = zone->commits || (reload && (edited || zone->edits.whole));
+    zone->edits.commit_all = zone->edits.commit_all || zone->agreement == HM_DNS_ZONE_UNSOUND;
+    zone->commits = zone->commits || (reload && (edited || zone->edits.commit_all));
     zone->reported = false;
     zone->in_write = false;
     zone->write_at = 0;
@@ -256,7 +256,7 @@ static void note_difference(struct hm_dns_configured_zone *zone, const char *sco
 static bool is_edited(const struct hm_dns_configured_zone *zone, const char *scope,
                       struct hm_bytes key)
 {
-    return zone->edits.whole ||
+    return zone->edits.commit_all ||
            HM_FIND(zone->edits.items, zone->edits.count, edit,
                    strcmp(edit->scope, scope) == 0 && hm_bytes_equal(edit->key, key));
 }
@@ -587,7 +587,7 @@ static bool is_due(struct hm_dns_zones *zones, struct hm_dns_configured_zone *zo
     if (zone->agreement != HM_DNS_ZONE_UNKNOWN && !zone->commits) {
         return false;
     }
-    if (!zone->edits.whole && hm_dns_zone_loses_copy(zone, records)) {
+    if (!zone->edits.commit_all && hm_dns_zone_loses_copy(zone, records)) {
         zone->write_at = hm_max(zone->write_at, now + HM_DNS_WRITE_AGAIN_MS);
     }
     if (now < zone->write_at) {
@@ -602,8 +602,8 @@ static void write_zone(struct hm_dns_configured_zone *zone, const struct hm_reco
                        struct hm_module_write *out)
 {
     hm_dns_write_if(out, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name), zone->index);
-    zone->edits.whole = zone->edits.whole || zone->agreement == HM_DNS_ZONE_UNKNOWN;
-    bool has_settings = zone->edits.whole || zone->edits.settings;
+    zone->edits.commit_all = zone->edits.commit_all || zone->agreement == HM_DNS_ZONE_UNKNOWN;
+    bool has_settings = zone->edits.commit_all || zone->edits.settings;
     hm_dns_write_change(out, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name), true,
                         hm_buf_view(has_settings ? &zone->file_bytes : &zone->committed_bytes));
     (void)hm_dns_zone_servers_add(records, zone->name, self, arena, out);

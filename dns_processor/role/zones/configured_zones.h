@@ -21,8 +21,8 @@ enum hm_dns_agreement {
 
 /* Uncommitted changes that reloads made to a zone's configuration. */
 struct hm_dns_file_edits {
-    bool whole;    /* commit the zone's entire configuration */
-    bool settings; /* the settings that are committed together: TTLs, nameservers, .. */
+    bool commit_all; /* commit the zone's entire configuration */
+    bool settings;   /* the settings that are committed together: TTLs, nameservers, .. */
     struct hm_dns_file_item *items; /* records and options, without their values; keys are owned */
     size_t count;
 };

@@ -98,11 +98,11 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     /* Wait until the last write is applied locally. Before that, another write would conflict,
      * and the zones would seem to differ. With many zones, the next write covers other zones
      * anyway. */
-    bool whole = hm_module_index(dns->ctx) >= dns->zone_settings_sync->written_index;
-    for (size_t i = 0; i < dns->zones.count && whole && !dns->changes_wait; i++) {
+    bool is_caught_up = hm_module_index(dns->ctx) >= dns->zone_settings_sync->written_index;
+    for (size_t i = 0; i < dns->zones.count && is_caught_up && !dns->changes_wait; i++) {
         log_zone_difference(dns, &dns->zones.items[i]);
     }
-    if (whole || dns->zones.count > HM_DNS_CLUSTER_ZONES_MAX) {
+    if (is_caught_up || dns->zones.count > HM_DNS_CLUSTER_ZONES_MAX) {
         write_zones(dns);
     } else { /* an incoming change triggers an earlier check */
         dns->zones.write_at = now + CHECK_MS;

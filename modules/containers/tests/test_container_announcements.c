@@ -84,7 +84,7 @@ TEST(a_list_of_containers_replaces_the_last_one)
         ctx.joined = 7;
         fixture_advance(&ctx, ctx.now + 1000);
         fixture_init(&after, &hm_host_module, true);
-        hm_buf_append(&after.kept, ctx.kept.data, ctx.kept.size);
+        hm_buf_append(&after.saved_file, ctx.saved_file.data, ctx.saved_file.size);
         hm_buf_append(&after.passed, ctx.passed.data, ctx.passed.size);
         after.joined = 7;
         assert_int_equal(fixture_start(&after, NEEDED, &(struct hm_buf){0}), HM_OK);
@@ -152,9 +152,9 @@ TEST(a_container_has_its_service_when_the_configuration_leaves_it)
         container("never", &checks[2], &at[2], "10.0.0.9", 83),
     };
     struct hm_containers list = {.services = items, .services_count = 3};
-    struct hm_domain kept = {hm_bytes_of_text("ours.example")};
+    struct hm_domain retained = {hm_bytes_of_text("ours.example")};
     struct hm_claim_refusal refusal = {
-        .service = hm_name_of("shop"), .kept = &kept, .kept_count = 1};
+        .service = hm_name_of("shop"), .retained = &retained, .retained_count = 1};
     start(&ctx, NEEDED "services: [{name: shop, port: 81}]\n");
     send_list(&ctx, &list);
     expect_services(&ctx, "shop:81, shop:82 +");

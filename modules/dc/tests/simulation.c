@@ -561,13 +561,13 @@ static void disturb(void *context, uint64_t draw, struct hm_bytes bytes)
     }
 }
 
-static void disturb_any(void *context, uint64_t most, struct hm_bytes bytes)
+static void disturb_any(void *context, uint64_t limit, struct hm_bytes bytes)
 {
     (void)context;
-    disturb(any_dc(), sim_between(&fed.world, 0, most), bytes);
+    disturb(any_dc(), sim_between(&fed.world, 0, limit), bytes);
     if (fed.world.now < fed.until) {
         sim_after(&fed.world, sim_between(&fed.world, 0, 90000 / fed.count), disturb_any, NULL,
-                  most);
+                  limit);
     }
 }
 

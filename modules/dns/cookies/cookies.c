@@ -12,13 +12,13 @@ const struct hm_conf_schema hm_dns_cookies_schema = {
         "Enables DNS cookies, which show that a client's address is not spoofed. `rrl` does not "
         "limit clients with a valid cookie. A cookie is valid on all nodes of the cluster."};
 
-#define OPTION      10
-#define CLIENT_SIZE 8
-#define SERVER_SIZE 16 /* size of a server cookie: version, 3 reserved bytes, time, hash */
-#define WHOLE_SIZE  (CLIENT_SIZE + SERVER_SIZE)
-#define HASH_AT     (WHOLE_SIZE - 8)
-#define OTHERS_MIN  16 /* minimum size of a client cookie plus any server cookie */
-#define OTHERS_MAX  40
+#define OPTION           10
+#define CLIENT_SIZE      8
+#define SERVER_SIZE      16 /* size of a server cookie: version, 3 reserved bytes, time, hash */
+#define FULL_COOKIE_SIZE (CLIENT_SIZE + SERVER_SIZE)
+#define HASH_AT          (FULL_COOKIE_SIZE - 8)
+#define OTHERS_MIN       16 /* minimum size of a client cookie plus any server cookie */
+#define OTHERS_MAX       40
 
 /* RFC 9018, section 4.3, in seconds. */
 #define AGE_MAX   3600
@@ -56,7 +56,7 @@ static int32_t check_cookie(const struct cookies *cookies, struct hm_bytes cooki
 {
     uint32_t made;
     uint64_t hash;
-    if (cookie.size != WHOLE_SIZE || cookie.data[CLIENT_SIZE] != 1) {
+    if (cookie.size != FULL_COOKIE_SIZE || cookie.data[CLIENT_SIZE] != 1) {
         return -1;
     }
     memcpy(&made, cookie.data + CLIENT_SIZE + 4, sizeof made);
@@ -86,7 +86,7 @@ static enum hm_dns_filter_action handle_cookie(void *state, struct hm_dns_exchan
         (void)hm_dns_reply_option(exchange, OPTION, cookie);
         return HM_DNS_CONTINUE;
     }
-    uint8_t fresh[WHOLE_SIZE] = {[CLIENT_SIZE] = 1};
+    uint8_t fresh[FULL_COOKIE_SIZE] = {[CLIENT_SIZE] = 1};
     uint32_t now = htobe32((uint32_t)(exchange->time_ms / 1000));
     memcpy(fresh, cookie.data, CLIENT_SIZE);
     memcpy(fresh + CLIENT_SIZE + 4, &now, sizeof now);

@@ -33,8 +33,8 @@ static bool read_file(struct hm_cli *cli, const char *path, const char *end,
         setvbuf(file, NULL, _IONBF, 0); /* avoid stray copies of the secret */
         text[fread(text, 1, FILE_BYTES_MAX - 1, file)] = '\0';
     }
-    bool good = file && !ferror(file);
-    if (!good) {
+    bool ok = file && !ferror(file);
+    if (!ok) {
         *code =
             hm_cli_error(cli, HM_IO, "cannot read %s, which must contain the key's %s: %s", name,
                          strcmp(end, ".key") == 0 ? "DNSKEY record" : "secret", strerror(errno));
@@ -42,14 +42,14 @@ static bool read_file(struct hm_cli *cli, const char *path, const char *end,
     if (file) {
         fclose(file);
     }
-    return good;
+    return ok;
 }
 
 /* Decodes base64 up to the end of a line. Returns the number of bytes; 0: it is invalid. */
-static size_t decode_base64_line(const char *text, uint8_t *out, size_t most)
+static size_t decode_base64_line(const char *text, uint8_t *out, size_t capacity)
 {
     size_t size = 0;
-    return sodium_base642bin(out, most, text, strcspn(text, "\r\n;"), " \t", &size, NULL,
+    return sodium_base642bin(out, capacity, text, strcspn(text, "\r\n;"), " \t", &size, NULL,
                              sodium_base64_VARIANT_ORIGINAL) == 0
                ? size
                : 0;

@@ -314,9 +314,9 @@ static bool has_local_parent(const struct hm_dns *dns, const char *zone)
 static bool is_old(const struct hm_dns *dns, const char *zone, const struct hm_dnssec_state *state,
                    uint32_t now)
 {
-    uint32_t most = find_wish(dns, zone).days;
-    return most > 0 && state->stage == HM_DNSSEC_STEADY && now > state->since &&
-           (now - state->since) / HM_DNSSEC_DAY_S >= most;
+    uint32_t max_age_days = find_wish(dns, zone).days;
+    return max_age_days > 0 && state->stage == HM_DNSSEC_STEADY && now > state->since &&
+           (now - state->since) / HM_DNSSEC_DAY_S >= max_age_days;
 }
 
 /* Returns true if a revoked node has the latest key. A second key without a stored secret is
@@ -430,10 +430,10 @@ static void reply_with_state(struct hm_dns *dns, uint64_t token,
                              const struct hm_dnssec_state *state, const struct hm_reply *reply)
 {
     HM_LOCAL(hm_buf, body);
-    struct hm_reply whole = *reply;
+    struct hm_reply full_reply = *reply;
     hm_dnssec_state_write(state, &body);
-    whole.body = hm_buf_view(&body);
-    hm_module_reply(dns->ctx, token, &whole);
+    full_reply.body = hm_buf_view(&body);
+    hm_module_reply(dns->ctx, token, &full_reply);
 }
 
 static bool on_written(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)

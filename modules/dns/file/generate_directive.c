@@ -28,14 +28,14 @@ static bool parse_number(const char **at, uint32_t *out)
 bool hm_dns_generate_range_parse(const char *word, struct hm_dns_generate_range *out)
 {
     struct hm_dns_generate_range range = {.step = 1};
-    bool good = parse_number(&word, &range.first) && *word++ == '-' &&
-                parse_number(&word, &range.last) && range.first <= range.last;
-    if (good && *word == '/') {
+    bool is_valid = parse_number(&word, &range.first) && *word++ == '-' &&
+                    parse_number(&word, &range.last) && range.first <= range.last;
+    if (is_valid && *word == '/') {
         word++;
-        good = parse_number(&word, &range.step) && range.step > 0;
+        is_valid = parse_number(&word, &range.step) && range.step > 0;
     }
     *out = range;
-    return good && *word == '\0';
+    return is_valid && *word == '\0';
 }
 
 /* Parses "{OFFSET,WIDTH,BASE}", of which the last two may be missing. */

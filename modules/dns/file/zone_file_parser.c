@@ -351,26 +351,26 @@ static bool read_data(struct reading *reading, struct file *file, const char *ty
 {
     HM_LOCAL(hm_buf, error);
     record->type = hm_dns_type_read(type);
-    bool good = is_proof(record->type) ||
-                hm_dns_parse_data(record->type, &file->origin, false, text, rdata);
+    bool is_valid = is_proof(record->type) ||
+                    hm_dns_parse_data(record->type, &file->origin, false, text, rdata);
     bool is_generic = text[0] == '\\';
     bool is_cheap = is_proof(record->type) || is_generic ||
-                    hm_dns_type_is_whole(hm_dns_type_find(record->type));
-    if (!good || !is_cheap) {
+                    hm_dns_type_is_fully_described(hm_dns_type_find(record->type));
+    if (!is_valid || !is_cheap) {
         /* Compound fields, such as SVCB parameters, and errors take much longer than other data. */
         reading->records += 10 + (uint32_t)(strlen(text) / (is_generic ? 8 : 16));
     }
-    if (!good) { /* either only ldns knows the name of the type, or the error needs a message */
-        good = hm_dns_text_read_strict(&file->origin, type, text, &record->type, rdata, &error) ==
-               HM_OK;
+    if (!is_valid) { /* either only ldns knows the name of the type, or the error needs a message */
+        is_valid = hm_dns_text_read_strict(&file->origin, type, text, &record->type, rdata,
+                                           &error) == HM_OK;
     }
-    good = good &&
-           (is_proof(record->type) || hm_dns_static_check(record->type, rdata->data, rdata->size));
-    if (!good) {
+    is_valid = is_valid && (is_proof(record->type) ||
+                            hm_dns_static_check(record->type, rdata->data, rdata->size));
+    if (!is_valid) {
         hm_buf_append_text(&error, error.size ? "" : "this record type is not allowed in a zone");
         hm_conf_error(reading->errors, &file->at, "%.*s", HM_TEXT(error));
     }
-    return good;
+    return is_valid;
 }
 
 /* Returns the TTL of a record: the explicit TTL, else $TTL (RFC 2308, section 4), else the last
@@ -473,10 +473,10 @@ static void read_file(struct reading *reading, const char *path, const struct hm
                      "$INCLUDE: the zone has more than 1,000 files: check for an include loop");
         return;
     }
-    size_t most = HM_DNS_ZONE_FILE_BYTES_MAX - reading->bytes;
+    size_t max_bytes = HM_DNS_ZONE_FILE_BYTES_MAX - reading->bytes;
     const char *wrong =
-        reading->reader->open(reading->reader->context, path, most, &content, &file.about);
-    reading->is_over = content.size > most;
+        reading->reader->open(reading->reader->context, path, max_bytes, &content, &file.about);
+    reading->is_over = content.size > max_bytes;
     reading->bytes += content.size;
     wrong = !wrong && reading->is_over ? TOO_LARGE : wrong;
     const struct file *barred = parent;
@@ -514,8 +514,8 @@ void hm_dns_file_read(const struct hm_dns_file_reader *reader, const char *path,
     hm_buf_fini(&reading.entry);
 }
 
-const char *hm_dns_file_open(void *, const char *path, size_t most, struct hm_buf *out,
+const char *hm_dns_file_open(void *, const char *path, size_t max_bytes, struct hm_buf *out,
                              struct stat *about)
 {
-    return hm_plain_file_read(path, most, out, about);
+    return hm_plain_file_read(path, max_bytes, out, about);
 }

@@ -10,9 +10,9 @@
 
 struct hm_dns_file_reader {
     void *context;
-    /* Reads a file, but at most `most` + 1 bytes, and sets its owner, group and mode in `about`.
-     * Returns NULL, or the reason of an error. */
-    const char *(*open)(void *context, const char *path, size_t most, struct hm_buf *out,
+    /* Reads a file, but at most `max_count` + 1 bytes, and sets its owner, group and mode in
+     * `about`. Returns NULL, or the reason of an error. */
+    const char *(*open)(void *context, const char *path, size_t max_bytes, struct hm_buf *out,
                         struct stat *about);
     /* Called for every record, in the order of the file. */
     void (*deliver)(void *context, const struct hm_dns_file_record *record,
@@ -28,5 +28,5 @@ void hm_dns_file_read(const struct hm_dns_file_reader *reader, const char *path,
                       struct hm_arena *arena, struct hm_conf_errors *errors);
 
 /* For hm_dns_file_reader.open: reads a file from the disk. `context` is not used. */
-const char *hm_dns_file_open(void *context, const char *path, size_t most, struct hm_buf *out,
+const char *hm_dns_file_open(void *context, const char *path, size_t max_bytes, struct hm_buf *out,
                              struct stat *about);

@@ -31,14 +31,14 @@ static int compare_records(const void *left, const void *right)
 
 static void sort_and_deduplicate(struct hm_hosts_table *table)
 {
-    size_t kept = 0;
+    size_t unique_count = 0;
     HM_SORT(table->records, table->count, compare_records);
     HM_EACH(table->records, table->count, record) {
-        if (kept == 0 || compare_records(&table->records[kept - 1], record) != 0) {
-            table->records[kept++] = *record;
+        if (unique_count == 0 || compare_records(&table->records[unique_count - 1], record) != 0) {
+            table->records[unique_count++] = *record;
         }
     }
-    table->count = kept;
+    table->count = unique_count;
 }
 
 /* ---- parsing ---- */

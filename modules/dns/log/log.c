@@ -54,9 +54,9 @@ static uint64_t parse_percentage(const char *text)
 {
     char *end;
     double percent = strtod(text, &end);
-    bool good = strcmp(end, "%") == 0 && isfinite(percent) && percent > 0 && percent <= 100;
-    uint64_t part = good ? (uint64_t)(percent / 100 * 4294967296.0) : 0;
-    return good && part == 0 ? 1 : part;
+    bool is_valid = strcmp(end, "%") == 0 && isfinite(percent) && percent > 0 && percent <= 100;
+    uint64_t part = is_valid ? (uint64_t)(percent / 100 * 4294967296.0) : 0;
+    return is_valid && part == 0 ? 1 : part;
 }
 
 static void init_log(void *state, const struct hm_conf_node *settings,

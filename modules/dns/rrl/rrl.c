@@ -34,7 +34,7 @@ const struct hm_conf_schema hm_dns_rrl_schema = {
 
 struct rrl {
     struct hm_dns_prefixes exempt;
-    uint32_t most;
+    uint32_t rate_limit;
     uint32_t slip;
     unsigned ipv4_bits;
     unsigned ipv6_bits;
@@ -50,7 +50,7 @@ static void init_rrl(void *state, const struct hm_conf_node *settings,
 {
     struct rrl *rrl = state;
     hm_dns_prefixes_init(&rrl->exempt, hm_conf_get(settings, "exempt"));
-    rrl->most = (uint32_t)hm_conf_integer(settings, "responses_per_second");
+    rrl->rate_limit = (uint32_t)hm_conf_integer(settings, "responses_per_second");
     rrl->slip = (uint32_t)hm_conf_integer(settings, "slip");
     rrl->ipv4_bits = (unsigned)hm_conf_integer(settings, "ipv4_bits");
     rrl->ipv6_bits = (unsigned)hm_conf_integer(settings, "ipv6_bits");
@@ -113,7 +113,7 @@ static enum hm_dns_filter_action limit_rate(void *state, struct hm_dns_exchange 
     uint32_t one = count_in(&rrl->cells[hash % ROW], second);
     uint32_t other = count_in(&rrl->cells[ROW + (hash >> 32) % ROW], second);
     uint32_t count = one < other ? one : other;
-    if (count <= rrl->most) {
+    if (count <= rrl->rate_limit) {
         return HM_DNS_CONTINUE;
     }
     return rrl->slip && count % rrl->slip == 0 ? HM_DNS_TRUNCATE : HM_DNS_DROP;

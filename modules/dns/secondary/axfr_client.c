@@ -10,7 +10,7 @@
 size_t hm_dns_axfr_query(struct hm_dns_axfr *axfr, uint64_t now, uint8_t *out)
 {
     static const uint16_t types[] = {
-        [HM_DNS_AXFR_WHOLE] = HM_DNS_AXFR,
+        [HM_DNS_AXFR_FULL] = HM_DNS_AXFR,
         [HM_DNS_AXFR_CHANGES] = HM_DNS_IXFR,
         [HM_DNS_AXFR_SOA] = HM_DNS_SOA,
     };
@@ -178,8 +178,8 @@ bool hm_dns_axfr_read(struct hm_dns_axfr *axfr, uint8_t *message, size_t size, u
     }
     enum hm_dns_tsig_result proof =
         axfr->is_signed ? hm_dns_tsig_verify_answer(&axfr->tsig, message, &size, now)
-                        : HM_DNS_TSIG_GOOD;
-    if (proof != HM_DNS_TSIG_GOOD && (proof != HM_DNS_TSIG_NONE || first)) {
+                        : HM_DNS_TSIG_VALID;
+    if (proof != HM_DNS_TSIG_VALID && (proof != HM_DNS_TSIG_NONE || first)) {
         return refuse_signature(axfr, errors, now);
     }
     struct hm_dns_decoder decoder;
@@ -194,7 +194,7 @@ bool hm_dns_axfr_read(struct hm_dns_axfr *axfr, uint8_t *message, size_t size, u
     if (first && !axfr->begun) {
         return fail_transfer(axfr, errors, "the response is empty");
     }
-    if (axfr->done && proof != HM_DNS_TSIG_GOOD) {
+    if (axfr->done && proof != HM_DNS_TSIG_VALID) {
         return fail_transfer(axfr, errors, "the last message of the response is not signed");
     }
     return true;

@@ -13,7 +13,7 @@
      HM_DNS_TSIG_BYTES_MAX)
 
 enum hm_dns_axfr_kind {
-    HM_DNS_AXFR_WHOLE,
+    HM_DNS_AXFR_FULL,
     HM_DNS_AXFR_CHANGES, /* changes since `soa`; the server may send the whole zone instead */
     HM_DNS_AXFR_SOA, /* only the SOA record, whose serial shows whether there is a new version */
 };

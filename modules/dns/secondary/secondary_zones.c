@@ -62,7 +62,7 @@ struct zone {
     bool expired;               /* the zone is no longer served */
     bool again;                 /* a notification has arrived during the refresh */
     bool is_later;     /* the local version is newer than the version on all responding primaries */
-    bool whole;        /* force a full transfer, ignoring the serial */
+    bool force_full;   /* force a full transfer, ignoring the serial */
     uint64_t token;    /* command waiting for that transfer; 0: none */
     bool is_in_write;  /* the zone's file is being written */
     bool is_unkept;    /* the last write of the file failed */
@@ -94,7 +94,7 @@ struct hm_dns_secondary_zones {
     bool is_started; /* the zones on disk are loaded */
     struct hm_random random;
     /* Number of refreshes by enum hm_dns_refresh_result. */
-    uint64_t results[HM_DNS_REFRESH_WHOLE + 1];
+    uint64_t results[HM_DNS_REFRESH_FULL + 1];
 };
 
 static uint32_t soa_time(const struct zone *zone, unsigned from_end)
@@ -340,7 +340,7 @@ static void configure_zones(struct hm_dns *dns, struct hm_dns_zone_config *confi
 static void answer_command(struct hm_dns *dns, struct zone *zone,
                            const struct hm_dns_refresh *refresh)
 {
-    if (!zone->token || zone->whole) {
+    if (!zone->token || zone->force_full) {
         return;
     }
     if (refresh->result == HM_DNS_REFRESH_FAILED) {
@@ -357,7 +357,7 @@ static void log_refresh(struct hm_dns *dns, const struct zone *zone,
                         const struct hm_dns_refresh *refresh)
 {
     static const char *const how[] = {
-        [HM_DNS_REFRESH_CHANGES] = "changes", [HM_DNS_REFRESH_WHOLE] = "full"};
+        [HM_DNS_REFRESH_CHANGES] = "changes", [HM_DNS_REFRESH_FULL] = "full"};
     if (refresh->result >= HM_DNS_REFRESH_CHANGES) {
         hm_module_log(dns->ctx, HM_LOG_INFO, "zone transferred",
                       "zone=%s serial=%u from=%s how=%s names=%zu", zone->name,
@@ -500,10 +500,10 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
     refresh->zone = apex_of(zone);
     refresh->primaries = primaries_of(zone);
     refresh->first = zone->first;
-    refresh->image = zone->image && !zone->whole && !gives_way(zone, now)
+    refresh->image = zone->image && !zone->force_full && !gives_way(zone, now)
                          ? hm_dns_image_hold(zone->image)
                          : NULL;
-    zone->whole = false;
+    zone->force_full = false;
     for (size_t i = 0; i < refresh->primaries.count; i++) {
         (void)hm_dns_listening_source(dns, &refresh->primaries.addresses[i], &refresh->from[i]);
     }
@@ -662,7 +662,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
         return true;
     }
     zone->token = request->token;
-    zone->whole = true;
+    zone->force_full = true;
     zone->again = zone->running != NULL;
     zone->refresh_at = hm_module_now(dns->ctx);
     return true;
@@ -790,7 +790,7 @@ static void report_metrics(struct hm_dns *dns)
         [HM_DNS_REFRESH_FAILED] = "failed",
         [HM_DNS_REFRESH_SAME] = "unchanged",
         [HM_DNS_REFRESH_CHANGES] = "ixfr",
-        [HM_DNS_REFRESH_WHOLE] = "axfr",
+        [HM_DNS_REFRESH_FULL] = "axfr",
     };
     const struct hm_dns_secondary_zones *secondary = dns->secondary_zones;
     uint64_t count = 0;

@@ -71,7 +71,7 @@ static bool transfer_zone(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind 
     if (query_primary(refresh, kind, &exchange)) {
         bool changes = exchange.axfr.changes;
         image = hm_dns_received_image(&exchange.received, changes ? refresh->image : NULL, &why);
-        refresh->result = changes ? HM_DNS_REFRESH_CHANGES : HM_DNS_REFRESH_WHOLE;
+        refresh->result = changes ? HM_DNS_REFRESH_CHANGES : HM_DNS_REFRESH_FULL;
     }
     if (why) {
         hm_buf_printf(&refresh->why, "%s%s", refresh->why.size ? "; " : "", why);
@@ -120,7 +120,7 @@ static bool refresh_from_primary(struct hm_dns_refresh *refresh)
     }
     /* Fall back to AXFR if IXFR fails. */
     return newer && ((refresh->image && transfer_zone(refresh, HM_DNS_AXFR_CHANGES)) ||
-                     transfer_zone(refresh, HM_DNS_AXFR_WHOLE));
+                     transfer_zone(refresh, HM_DNS_AXFR_FULL));
 }
 
 void hm_dns_refresh_run(struct hm_dns_refresh *refresh)

@@ -10,7 +10,7 @@ enum hm_dns_refresh_result {
     HM_DNS_REFRESH_FAILED, /* no primary succeeded; `why` has the errors */
     HM_DNS_REFRESH_SAME,   /* there is no newer version */
     HM_DNS_REFRESH_CHANGES,
-    HM_DNS_REFRESH_WHOLE,
+    HM_DNS_REFRESH_FULL,
 };
 
 struct hm_dns_refresh {

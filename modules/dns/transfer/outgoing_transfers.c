@@ -159,15 +159,15 @@ static size_t write_next(struct hm_dns_stream *stream, uint8_t *out)
     return size;
 }
 
-static void end_outgoing(struct hm_dns_stream *stream, bool whole)
+static void end_outgoing(struct hm_dns_stream *stream, bool is_complete)
 {
     struct outgoing *outgoing = (struct outgoing *)(void *)stream;
     struct hm_dns_outgoing_transfers *transfers = outgoing->transfers;
     unsigned place = 0;
     HM_ASSERT(count_running(transfers, &outgoing->taken.client, &place) > 0);
     transfers->running[place] = transfers->running[--transfers->running_count];
-    count_result(transfers, whole ? outgoing->result : RESULT_BROKEN);
-    if (whole) {
+    count_result(transfers, is_complete ? outgoing->result : RESULT_BROKEN);
+    if (is_complete) {
         note_transfer(transfers, &outgoing->taken);
     }
     hm_dns_transfer_free(outgoing->transfer);
@@ -210,7 +210,7 @@ static bool has_access(struct hm_dns_transferrer *transferrer, const struct hm_d
 }
 
 /* A transfer query that is being answered. */
-struct requesting {
+struct transfer_query {
     const struct hm_dns_client *client;
     struct hm_bytes packet;
     const struct hm_dns_query *query;
@@ -251,9 +251,9 @@ static bool find_versions(const struct hm_dns_outgoing_transfers *transfers,
 
 /* Starts an answer over TCP, and writes its first message. */
 static size_t answer_over_tcp(struct hm_dns_outgoing_transfers *transfers,
-                              const struct requesting *requesting, struct hm_dns_transfer *transfer,
-                              enum result result, const struct taken *taken,
-                              struct hm_dns_stream **stream)
+                              const struct transfer_query *transfer_query,
+                              struct hm_dns_transfer *transfer, enum result result,
+                              const struct taken *taken, struct hm_dns_stream **stream)
 {
     struct outgoing *outgoing = hm_alloc(1, sizeof *outgoing);
     *outgoing = (struct outgoing){.stream = {.next = write_next, .end = end_outgoing},
@@ -262,7 +262,7 @@ static size_t answer_over_tcp(struct hm_dns_outgoing_transfers *transfers,
                                   .result = result,
                                   .taken = *taken};
     transfers->running[transfers->running_count++] = taken->client;
-    size_t size = write_next(&outgoing->stream, requesting->out);
+    size_t size = write_next(&outgoing->stream, transfer_query->out);
     if (size == 0) {
         end_outgoing(&outgoing->stream, false);
     } else {
@@ -274,49 +274,49 @@ static size_t answer_over_tcp(struct hm_dns_outgoing_transfers *transfers,
 /* Answers over UDP with one message. If the differences do not fit, it only has the SOA record of
  * `image`, so that the secondary repeats its query over TCP (RFC 1995, section 2). */
 static size_t answer_over_udp(struct hm_dns_outgoing_transfers *transfers,
-                              const struct requesting *requesting, struct hm_dns_transfer *transfer,
-                              enum result result, const struct taken *taken,
-                              struct hm_dns_image *image)
+                              const struct transfer_query *transfer_query,
+                              struct hm_dns_transfer *transfer, enum result result,
+                              const struct taken *taken, struct hm_dns_image *image)
 {
-    uint64_t now = requesting->client->time_ms / 1000;
-    size_t size = hm_dns_transfer_next(transfer, requesting->out, requesting->limit, now);
+    uint64_t now = transfer_query->client->time_ms / 1000;
+    size_t size = hm_dns_transfer_next(transfer, transfer_query->out, transfer_query->limit, now);
     if (size > 0 && hm_dns_transfer_is_done(transfer)) {
         count_result(transfers, result);
         note_transfer(transfers, taken);
     } else {
         hm_dns_transfer_free(transfer);
-        transfer = hm_dns_transfer_new(requesting->packet, requesting->query, &image, 1, false,
-                                       requesting->client->tsig);
-        size = hm_dns_transfer_next(transfer, requesting->out, requesting->limit, now);
+        transfer = hm_dns_transfer_new(transfer_query->packet, transfer_query->query, &image, 1,
+                                       false, transfer_query->client->tsig);
+        size = hm_dns_transfer_next(transfer, transfer_query->out, transfer_query->limit, now);
     }
     hm_dns_transfer_free(transfer);
     return size;
 }
 
 static size_t send_zone(struct hm_dns_outgoing_transfers *transfers,
-                        const struct requesting *requesting, struct hm_dns_stream **stream)
+                        const struct transfer_query *transfer_query, struct hm_dns_stream **stream)
 {
-    const struct hm_dns_client *client = requesting->client;
+    const struct hm_dns_client *client = transfer_query->client;
     struct hm_dns_versions versions;
     enum result result;
     unsigned place;
     if ((client->tcp && (transfers->running_count == RUNNING_MAX ||
                          count_running(transfers, &client->addr, &place) >= RUNNING_CLIENT_MAX)) ||
-        !find_versions(transfers, requesting->query, &versions, &result)) {
+        !find_versions(transfers, transfer_query->query, &versions, &result)) {
         return 0;
     }
     struct hm_dns_image *last = versions.images[versions.count - 1];
     struct hm_dns_transfer *transfer =
-        hm_dns_transfer_new(requesting->packet, requesting->query, versions.images, versions.count,
-                            result == RESULT_AXFR, requesting->client->tsig);
-    struct taken taken = {requesting->query->name, client->addr, hm_dns_image_serial(last),
+        hm_dns_transfer_new(transfer_query->packet, transfer_query->query, versions.images,
+                            versions.count, result == RESULT_AXFR, transfer_query->client->tsig);
+    struct taken taken = {transfer_query->query->name, client->addr, hm_dns_image_serial(last),
                           client->time_ms};
     if (result == RESULT_UNCHANGED) {
-        taken.serial = requesting->query->serial;
+        taken.serial = transfer_query->query->serial;
     }
     size_t size = client->tcp
-                      ? answer_over_tcp(transfers, requesting, transfer, result, &taken, stream)
-                      : answer_over_udp(transfers, requesting, transfer, result, &taken, last);
+                      ? answer_over_tcp(transfers, transfer_query, transfer, result, &taken, stream)
+                      : answer_over_udp(transfers, transfer_query, transfer, result, &taken, last);
     hm_dns_versions_release(&versions);
     return size;
 }
@@ -380,18 +380,19 @@ static size_t answer_transfer(struct hm_dns_transferrer *transferrer,
 {
     struct hm_dns_outgoing_transfers *transfers =
         (struct hm_dns_outgoing_transfers *)(void *)transferrer;
-    struct requesting requesting = {.client = client,
-                                    .packet = packet,
-                                    .query = query,
-                                    .out = out,
-                                    .limit = hm_dns_answer_limit(answerer, query, client->tcp)};
+    struct transfer_query transfer_query = {.client = client,
+                                            .packet = packet,
+                                            .query = query,
+                                            .out = out,
+                                            .limit =
+                                                hm_dns_answer_limit(answerer, query, client->tcp)};
     size_t size = 0;
     bool can_be_sent = client->tcp || query->type == HM_DNS_IXFR; /* RFC 5936, section 4.2 */
     *rcode = client->tsig && client->tsig->error                     ? HM_DNS_NOTAUTH
              : can_be_sent && has_access(transferrer, client, query) ? HM_DNS_NOERROR
                                                                      : HM_DNS_REFUSED;
     if (*rcode == HM_DNS_NOERROR) {
-        size = send_zone(transfers, &requesting, &answerer->stream);
+        size = send_zone(transfers, &transfer_query, &answerer->stream);
         *rcode = size ? HM_DNS_NOERROR : HM_DNS_SERVFAIL;
     }
     if (size && client->tsig) {

@@ -36,11 +36,11 @@ static bool read_prefix(struct hm_conf_node *node, const char *text, struct hm_a
     static const struct hm_conf_key prefix_key = {.type = HM_CONF_PREFIX};
     bool is_prefix = strchr(text, '/') != NULL;
     node->key = is_prefix ? &prefix_key : &address_key;
-    bool good = hm_conf_value_read(node, text, arena, why);
-    if (good && !is_prefix) {
+    bool is_valid = hm_conf_value_read(node, text, arena, why);
+    if (is_valid && !is_prefix) {
         node->integer = 8 * (int64_t)hm_addr_ip_bytes(&node->addr);
     }
-    return good;
+    return is_valid;
 }
 
 /* Reads the addresses as a list of HM_CONF_PREFIX. */

@@ -32,7 +32,7 @@ struct record {
 struct hm_dns_transfer {
     struct hm_dns_image *const *images;
     size_t count; /* number of `images`; at least 1 */
-    bool whole;   /* send the whole zone; there is one image */
+    bool is_full; /* send the whole zone; there is one image */
     size_t step;  /* current diff: from images[step - 1] to images[step] */
     enum stage stage;
     bool entered;         /* the current stage has started */
@@ -157,7 +157,7 @@ static bool next_from_stage(struct hm_dns_transfer *transfer)
 
 static enum stage stage_after(struct hm_dns_transfer *transfer)
 {
-    if (transfer->stage == STAGE_BEGIN && transfer->whole) {
+    if (transfer->stage == STAGE_BEGIN && transfer->is_full) {
         return STAGE_COMES;
     }
     if (transfer->stage == STAGE_BEGIN && transfer->count == 1) {
@@ -190,19 +190,19 @@ bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
 {
     HM_AUTO_FREE struct hm_dns_transfer *both = hm_alloc(2, sizeof *both);
     struct hm_dns_transfer *changes = &both[0];
-    struct hm_dns_transfer *whole = &both[1];
+    struct hm_dns_transfer *full = &both[1];
     changes->images = images;
     changes->count = count;
-    whole->images = changes->images + count - 1;
-    whole->count = 1;
-    whole->whole = true;
+    full->images = changes->images + count - 1;
+    full->count = 1;
+    full->is_full = true;
     size_t changes_size = next_counted_record(changes);
-    size_t whole_size = FEW_BYTES + next_counted_record(whole);
-    while (changes->stage != STAGE_DONE && whole->stage != STAGE_DONE) {
-        if (changes_size <= whole_size) {
+    size_t full_size = FEW_BYTES + next_counted_record(full);
+    while (changes->stage != STAGE_DONE && full->stage != STAGE_DONE) {
+        if (changes_size <= full_size) {
             changes_size += next_counted_record(changes);
         } else {
-            whole_size += next_counted_record(whole);
+            full_size += next_counted_record(full);
         }
     }
     return changes->stage != STAGE_DONE;
@@ -337,18 +337,18 @@ size_t hm_dns_transfer_next(struct hm_dns_transfer *transfer, uint8_t *out, size
 struct hm_dns_transfer *hm_dns_transfer_new(struct hm_bytes packet,
                                             const struct hm_dns_query *query,
                                             struct hm_dns_image *const *images, size_t count,
-                                            bool whole, const struct hm_dns_tsig *tsig)
+                                            bool is_full, const struct hm_dns_tsig *tsig)
 {
     HM_ASSERT(count > 0 && query->question_size > 0);
     struct hm_dns_transfer *transfer = hm_alloc(1, sizeof *transfer);
-    size_t first = whole ? count - 1 : 0;
+    size_t first = is_full ? count - 1 : 0;
     transfer->count = count - first;
     struct hm_dns_image **held = hm_alloc(transfer->count, sizeof *held);
     for (size_t i = 0; i < transfer->count; i++) {
         held[i] = hm_dns_image_hold(images[first + i]);
     }
     transfer->images = held;
-    transfer->whole = whole;
+    transfer->is_full = is_full;
     transfer->query = *query;
     memcpy(transfer->head, packet.data, HM_DNS_HEADER_SIZE + (size_t)query->question_size);
     transfer->tsig = tsig ? *tsig : (struct hm_dns_tsig){0};

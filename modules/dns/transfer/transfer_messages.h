@@ -19,13 +19,13 @@ bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
 
 /* Starts the response to an AXFR or IXFR query. `images` are versions of the zone, oldest first;
  * the last is current. An IXFR response has the differences between consecutive images, or only
- * the SOA record if there is one image (the secondary is up to date). With `whole`, sends all
+ * the SOA record if there is one image (the secondary is up to date). With `is_full`, sends all
  * records of the last image instead. `tsig` is the query's TSIG state, or NULL if unsigned.
  * Copies the query and `tsig`, and takes references to the images it needs. */
 struct hm_dns_transfer *hm_dns_transfer_new(struct hm_bytes packet,
                                             const struct hm_dns_query *query,
                                             struct hm_dns_image *const *images, size_t count,
-                                            bool whole, const struct hm_dns_tsig *tsig);
+                                            bool is_full, const struct hm_dns_tsig *tsig);
 
 /* Writes the next message with its signature, at most `limit` bytes, which is HM_DNS_UDP_MIN or
  * more. Returns its size; 0: the next record does not fit into a message. `now`: Unix seconds. */

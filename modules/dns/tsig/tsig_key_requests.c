@@ -26,17 +26,17 @@ static bool read_key(const struct hm_dns *dns, const struct hm_module_record *re
     uint8_t stored[HM_DNS_KEY_BYTES_MAX];
     char text[HM_DNS_NAME_TEXT_BYTES] = "";
     size_t size = hm_dns_keys_open(dns, record, stored);
-    bool good = name.size < sizeof text && size >= 2 && size <= STORED_MAX &&
-                stored[0] <= HM_DNS_TSIG_SHA512;
-    if (good) {
+    bool is_valid = name.size < sizeof text && size >= 2 && size <= STORED_MAX &&
+                    stored[0] <= HM_DNS_TSIG_SHA512;
+    if (is_valid) {
         memcpy(text, name.data, name.size);
         out->algorithm = (enum hm_dns_tsig_algorithm)stored[0];
         out->secret_size = size - 1;
         memcpy(out->secret, stored + 1, out->secret_size);
-        good = hm_dns_name_parse(text, &out->name) == HM_OK;
+        is_valid = hm_dns_name_parse(text, &out->name) == HM_OK;
     }
     sodium_memzero(stored, size);
-    return good;
+    return is_valid;
 }
 
 static size_t count_keys(const struct hm_dns *dns)

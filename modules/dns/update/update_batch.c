@@ -358,20 +358,20 @@ static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name
     const struct hm_dns_static_set *servers = hm_dns_static_find(&name->change.own, HM_DNS_NS);
     bool is_apex = hm_dns_name_equal(&record->name, &judged->zone->apex);
     bool is_all = record->type == HM_DNS_ANY;
-    bool is_whole = record->rr_class == HM_DNS_CLASS_ANY;
+    bool is_entire_rrset = record->rr_class == HM_DNS_CLASS_ANY;
     bool is_static_server = /* a static NS record, not one of the cluster's */
-        is_apex && !is_whole && servers &&
+        is_apex && !is_entire_rrset && servers &&
         HM_FIND(servers->rdata, servers->count, one, hm_bytes_equal(*one, record->rdata));
     for (size_t i = 0; i < name->other_count; i++) {
         /* These apex NS records cannot be deleted (RFC 2136, section 3.4.2.4). */
         bool stays = is_apex && name->others[i] == HM_DNS_NS &&
-                     (is_whole || is_static_server ||
+                     (is_entire_rrset || is_static_server ||
                       hm_dns_image_find_set(name->committed, HM_DNS_NS)->count == 1);
         if (!stays && (is_all || name->others[i] == record->type)) {
             return refuse_others(judged, name);
         }
     }
-    remove_static(&name->change.own, record, is_apex && is_whole);
+    remove_static(&name->change.own, record, is_apex && is_entire_rrset);
     return true;
 }
 
@@ -477,12 +477,12 @@ enum hm_dns_update_result hm_dns_update_batch_add(struct hm_dns_update_batch *ba
         !touches_contested(batch->contested, update->prerequisites, update->prerequisite_count)) {
         return HM_DNS_UPDATE_LATER;
     }
-    bool good = check_prerequisites(&judged, update);
-    for (size_t i = 0; i < update->change_count && good; i++) {
-        good = make_change(&judged, &update->changes[i]);
+    bool ok = check_prerequisites(&judged, update);
+    for (size_t i = 0; i < update->change_count && ok; i++) {
+        ok = make_change(&judged, &update->changes[i]);
     }
-    good = good && check_room(&judged);
-    if (good) {
+    ok = ok && check_room(&judged);
+    if (ok) {
         batch->update_count++;
         return HM_DNS_UPDATE_ACCEPTED;
     }

@@ -86,9 +86,9 @@ static uint16_t read_type(const struct hm_conf_node *word, struct hm_conf_errors
 /* Appends the number of items, then the items, sorted and without duplicates. */
 static void put_sorted(struct hm_bytes *items, size_t count, struct hm_buf *out)
 {
-    size_t kept = hm_bytes_sort_unique(items, count);
-    hm_put_varint(out, kept);
-    for (size_t i = 0; i < kept; i++) {
+    size_t unique_count = hm_bytes_sort_unique(items, count);
+    hm_put_varint(out, unique_count);
+    for (size_t i = 0; i < unique_count; i++) {
         hm_wire_put_bytes(out, items[i]);
     }
 }

@@ -158,7 +158,7 @@ static size_t accept_update(struct hm_dns_updater *updater, const struct hm_dns_
     memcpy(update->message, packet.data, packet.size);
     switch (hm_dns_tsig_verify_request(update->message, &update->size, hm_dns_time_ms() / 1000,
                                        hm_dns_tsig_keys_find, &keys, &update->tsig)) {
-    case HM_DNS_TSIG_GOOD:
+    case HM_DNS_TSIG_VALID:
         if (post_update(updates, update)) {
             return 0;
         }

@@ -24,15 +24,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     struct hm_bytes bytes = {data + 1, size - 1};
-    struct hm_http_answer whole = {0};
+    struct hm_http_answer unsplit = {0};
     struct hm_http_answer pieces = {0};
-    enum hm_http_progress progress = read_pieces(bytes, size, &whole);
+    enum hm_http_progress progress = read_pieces(bytes, size, &unsplit);
     HM_ASSERT(read_pieces(bytes, (size_t)data[0] + 1, &pieces) == progress);
-    HM_ASSERT(whole.bytes == pieces.bytes && whole.status == pieces.status);
+    HM_ASSERT(unsplit.bytes == pieces.bytes && unsplit.status == pieces.status);
     if (progress == HM_HTTP_DONE) {
-        HM_ASSERT(whole.status >= 100 && whole.status <= 999);
-        HM_ASSERT(whole.status >= 200 || whole.status == 101);
-        HM_ASSERT(data[whole.bytes] == '\n');
+        HM_ASSERT(unsplit.status >= 100 && unsplit.status <= 999);
+        HM_ASSERT(unsplit.status >= 200 || unsplit.status == 101);
+        HM_ASSERT(data[unsplit.bytes] == '\n');
     }
     return 0;
 }

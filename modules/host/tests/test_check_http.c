@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-static enum hm_http_progress read_whole(struct hm_bytes bytes, uint16_t *status)
+static enum hm_http_progress read_unsplit(struct hm_bytes bytes, uint16_t *status)
 {
     struct hm_http_answer answer = {0};
     enum hm_http_progress progress = hm_http_read(&answer, bytes);
@@ -53,14 +53,15 @@ TEST(answers)
         {"<html>no header</html>", HM_HTTP_BAD, 0},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        uint16_t whole;
+        uint16_t unsplit_status;
         uint16_t pieces;
-        enum hm_http_progress progress = read_whole(hm_bytes_of_text(rows[i].text), &whole);
-        if (progress != rows[i].progress || (rows[i].status && whole != rows[i].status)) {
-            fail_msg("row %zu: %d, status %u", i, (int)progress, whole);
+        enum hm_http_progress progress =
+            read_unsplit(hm_bytes_of_text(rows[i].text), &unsplit_status);
+        if (progress != rows[i].progress || (rows[i].status && unsplit_status != rows[i].status)) {
+            fail_msg("row %zu: %d, status %u", i, (int)progress, unsplit_status);
         }
         assert_int_equal(read_bytes(hm_bytes_of_text(rows[i].text), &pieces), progress);
-        assert_int_equal(pieces, whole);
+        assert_int_equal(pieces, unsplit_status);
     }
 }
 

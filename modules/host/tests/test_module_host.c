@@ -172,7 +172,7 @@ TEST(announcements_survive_without_ttl)
     withdraw(&ctx, "gone", 0);
     drain(&ctx, "api", true);
     fixture_init(&again, &hm_host_module, true);
-    hm_buf_append(&again.kept, ctx.kept.data, ctx.kept.size);
+    hm_buf_append(&again.saved_file, ctx.saved_file.data, ctx.saved_file.size);
     fixture_fini(&ctx);
     /* The configuration file now defines one of the announced services. */
     assert_int_equal(fixture_start(&again, NEEDED "services: [{name: web, port: 80}]\n", &error),
@@ -182,7 +182,7 @@ TEST(announcements_survive_without_ttl)
     fixture_fini(&again);
 
     fixture_init(&again, &hm_host_module, true);
-    hm_buf_append_text(&again.kept, "damage");
+    hm_buf_append_text(&again.saved_file, "damage");
     assert_int_equal(fixture_start(&again, NEEDED, &error), HM_DAMAGED);
     hm_buf_fini(&error);
     fixture_fini(&again);
@@ -193,9 +193,9 @@ TEST(only_what_the_log_granted_is_requested)
     struct hm_module_ctx ctx;
     struct hm_module_ctx again;
     struct hm_buf error = {0};
-    struct hm_domain kept = {hm_bytes_of_text("ours.example")};
+    struct hm_domain retained = {hm_bytes_of_text("ours.example")};
     struct hm_claim_refusal refusal = {
-        .service = hm_name_of("web"), .kept = &kept, .kept_count = 1};
+        .service = hm_name_of("web"), .retained = &retained, .retained_count = 1};
     const struct hm_refusals refusals = {.refusals = &refusal, .refusals_count = 1};
     start(&ctx, NEEDED);
     announce_for(&ctx, "web", 80, 0, "ours.example");
@@ -215,7 +215,7 @@ TEST(only_what_the_log_granted_is_requested)
     ctx.module->status(&ctx);
     assert_non_null(strstr(fixture_text(&ctx.details), "failing rules=no room for --internal"));
     fixture_init(&again, &hm_host_module, true);
-    hm_buf_append(&again.kept, ctx.kept.data, ctx.kept.size);
+    hm_buf_append(&again.saved_file, ctx.saved_file.data, ctx.saved_file.size);
     assert_int_equal(fixture_start(&again, NEEDED, &error), HM_OK);
     expect_services(&again, "web:81, web:80 theirs.example ours.example");
     fixture_fini(&again);
@@ -245,9 +245,9 @@ TEST(a_ttl_ends_an_announcement)
     /* A service that had a TTL and is announced again without one no longer expires, and is
      * persisted. */
     announce_for(&ctx, "api", 90, 1, NULL);
-    size_t kept = ctx.kept.size;
+    size_t saved_size = ctx.saved_file.size;
     announce(&ctx, "api", 90);
-    assert_true(ctx.kept.size > kept);
+    assert_true(ctx.saved_file.size > saved_size);
     fixture_advance(&ctx, 90000);
     expect_services(&ctx, "api:90");
     fixture_fini(&ctx);
@@ -302,7 +302,7 @@ TEST(an_address_of_its_own_makes_another_instance)
     change(&ctx, "127.0.0.1", HM_DRAIN); /* the host's own address */
     change(&ctx, "127.0.0.1", HM_UNDRAIN);
     fixture_init(&again, &hm_host_module, true);
-    hm_buf_append(&again.kept, ctx.kept.data, ctx.kept.size);
+    hm_buf_append(&again.saved_file, ctx.saved_file.data, ctx.saved_file.size);
     hm_buf_append(&again.drained, ctx.drained.data, ctx.drained.size);
     assert_int_equal(fixture_start(&again, yaml, &error), HM_OK);
     expect_services(&again,
@@ -363,7 +363,7 @@ TEST(an_invalid_saved_announcement_is_dropped)
     struct hm_service services[] = {{.name = hm_name_of("a.b"), .port = 80, .weight = 100},
                                     {.name = hm_name_of("web"), .port = 81, .weight = 100}};
     fixture_init(&ctx, &hm_host_module, true);
-    hm_message_encode(&ctx.kept,
+    hm_message_encode(&ctx.saved_file,
                       &HM_MSG(node_announcements, .services = services, .services_count = 2));
     assert_int_equal(fixture_start(&ctx, NEEDED, &error), HM_OK);
     expect_services(&ctx, "web:81");
@@ -426,9 +426,9 @@ TEST(drained_is_drained_after_a_restart)
     snprintf(file, sizeof file, "%s/machine-ends", mkdtemp(directory));
     setenv("RUNTIME_DIRECTORY", directory, 1);
     close(open(file, O_CREAT | O_WRONLY, 0600));
-    size_t kept = ctx.drained.size;
+    size_t saved_size = ctx.drained.size;
     drain(&ctx, "", true);
-    assert_int_equal(ctx.drained.size, kept);
+    assert_int_equal(ctx.drained.size, saved_size);
     expect_services(&ctx, "web:80 *, api:90 *, job:1 *");
     unsetenv("RUNTIME_DIRECTORY");
     unlink(file);

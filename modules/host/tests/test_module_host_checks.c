@@ -53,12 +53,12 @@ static void run_checks_for(struct hm_module_ctx *ctx, hm_ms time)
 /* Starts the node again, with the files that it has written. */
 static void restart_node(struct hm_module_ctx *ctx)
 {
-    struct hm_buf kept = ctx->kept;
+    struct hm_buf saved_file = ctx->saved_file;
     struct hm_buf passed = ctx->passed;
-    ctx->kept = ctx->passed = (struct hm_buf){0};
+    ctx->saved_file = ctx->passed = (struct hm_buf){0};
     fixture_fini(ctx);
     fixture_init(ctx, &hm_host_module, true);
-    ctx->kept = kept;
+    ctx->saved_file = saved_file;
     ctx->passed = passed;
     assert_int_equal(fixture_start(ctx, NEEDED, &(struct hm_buf){0}), HM_OK);
 }

@@ -24,10 +24,10 @@ static void answer_much(void *context, struct hm_http_request *request)
     hm_http_release(response);
 }
 
-static ssize_t fill_much(struct hm_http_request *request, char *out, size_t most)
+static ssize_t fill_much(struct hm_http_request *request, char *out, size_t capacity)
 {
     size_t *sent = request->user;
-    size_t size = hm_min(most, ANSWER_BYTES - *sent);
+    size_t size = hm_min(capacity, ANSWER_BYTES - *sent);
     memset(out, 'x', size);
     *sent += size;
     if (size == 0) {
@@ -88,8 +88,8 @@ static void read_nothing(void (*serve)(void *, struct hm_http_request *))
         assert_int_equal(recv(clients[i], &first, 1, 0), 1);
     }
     for (size_t i = 0; i < CLIENTS; i++) {
-        bool whole = read_rest(clients[i]) > ANSWER_BYTES;
-        assert_int_equal(whole, i >= CLIENTS - HM_HTTP_ANSWERS_BYTES_MAX / ANSWER_BYTES);
+        bool is_complete = read_rest(clients[i]) > ANSWER_BYTES;
+        assert_int_equal(is_complete, i >= CLIENTS - HM_HTTP_ANSWERS_BYTES_MAX / ANSWER_BYTES);
         close(clients[i]);
     }
     hm_http_server_stop(server);

@@ -9,13 +9,13 @@
 #include <sodium.h>
 #include <string.h>
 
-#define KEPT       "keys" /* name of the file with the secret */
-#define BYTES      HM_SHARED_SECRET_BYTES
-#define ALL_BYTES  (BYTES * HM_SHARED_SECRETS_MAX)
-#define REQUEST_MS 2000
-#define AGAIN_MS   2000  /* interval between rounds of requests */
-#define SILENT_MS  30000 /* after this, an unresponsive node is assumed to lack the secret */
-#define WRITE_MS   5000
+#define SECRET_FILE "keys" /* name of the file with the secret */
+#define BYTES       HM_SHARED_SECRET_BYTES
+#define ALL_BYTES   (BYTES * HM_SHARED_SECRETS_MAX)
+#define REQUEST_MS  2000
+#define AGAIN_MS    2000  /* interval between rounds of requests */
+#define SILENT_MS   30000 /* after this, an unresponsive node is assumed to lack the secret */
+#define WRITE_MS    5000
 /* Time for all nodes to fetch a new secret; longer than two rounds of requests. */
 #define SPREAD_MS 5000
 
@@ -71,7 +71,7 @@ static void keep_secrets(struct hm_shared_secret *secret, struct hm_module_ctx *
     secret->count = size / BYTES;
     secret->has_generated = false;
     secret->spread_at = secret->exposed ? hm_module_now(ctx) + SPREAD_MS : 0;
-    hm_module_save_file(ctx, KEPT, (struct hm_bytes){all, size});
+    hm_module_save_file(ctx, SECRET_FILE, (struct hm_bytes){all, size});
     sodium_memzero(all, size);
 }
 
@@ -209,10 +209,10 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
 
 void hm_shared_secret_start(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
 {
-    struct hm_bytes kept = hm_module_load_file(ctx, KEPT);
-    if (kept.size && kept.size % BYTES == 0 && kept.size <= ALL_BYTES) {
-        memcpy(secret->bytes, kept.data, kept.size);
-        secret->count = kept.size / BYTES;
+    struct hm_bytes saved_file = hm_module_load_file(ctx, SECRET_FILE);
+    if (saved_file.size && saved_file.size % BYTES == 0 && saved_file.size <= ALL_BYTES) {
+        memcpy(secret->bytes, saved_file.data, saved_file.size);
+        secret->count = saved_file.size / BYTES;
     }
 }
 

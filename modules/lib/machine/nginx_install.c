@@ -25,10 +25,10 @@ static void find_argument(const char *printed, const char *name, char out[HM_PRO
 /* Makes a relative path absolute, starting at the prefix. */
 static void make_absolute(const char *prefix, char path[HM_PROGRAM_PATH_BYTES])
 {
-    char whole[2 * HM_PROGRAM_PATH_BYTES];
+    char absolute[2 * HM_PROGRAM_PATH_BYTES];
     if (path[0] != '/') {
-        snprintf(whole, sizeof whole, "%s/%s", prefix, path);
-        (void)hm_text_copy(hm_bytes_of_text(whole), path, HM_PROGRAM_PATH_BYTES);
+        snprintf(absolute, sizeof absolute, "%s/%s", prefix, path);
+        (void)hm_text_copy(hm_bytes_of_text(absolute), path, HM_PROGRAM_PATH_BYTES);
     }
 }
 
@@ -102,9 +102,9 @@ bool hm_nginx_find(struct hm_nginx_install *out)
         return false;
     }
     const char *const argv[] = {out->binary, "-V", NULL};
-    bool good = hm_program_run(argv, ANSWER_MS, &result) == HM_OK && result.exit_code == 0 &&
-                hm_nginx_parse(hm_buf_text(&result.output), out);
-    if (!good) {
+    bool ok = hm_program_run(argv, ANSWER_MS, &result) == HM_OK && result.exit_code == 0 &&
+              hm_nginx_parse(hm_buf_text(&result.output), out);
+    if (!ok) {
         return false;
     }
     snprintf(pattern, sizeof pattern, "%s/*hivemind*.so", out->modules);
@@ -144,11 +144,11 @@ bool hm_nginx_accepts(const struct hm_nginx_install *nginx, struct hm_buf *why)
 {
     const char *const argv[] = {nginx->binary, "-t", NULL};
     HM_LOCAL(hm_program_result, result);
-    bool good = hm_program_run(argv, TEST_MS, &result) == HM_OK && result.exit_code == 0;
-    if (!good) {
+    bool is_valid = hm_program_run(argv, TEST_MS, &result) == HM_OK && result.exit_code == 0;
+    if (!is_valid) {
         hm_buf_printf(why, "%.*s", HM_TEXT(hm_nginx_find_reason(&result.output)));
     }
-    return good;
+    return is_valid;
 }
 
 static const char search_nginx_config_script[] = {

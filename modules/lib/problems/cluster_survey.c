@@ -123,8 +123,8 @@ static struct hm_message copy_reply(struct hm_cluster_survey *survey,
     HM_LOCAL(hm_buf, encoded);
     struct hm_message copy;
     hm_message_encode(&encoded, reply);
-    struct hm_bytes kept = hm_arena_copy(&survey->arena, hm_buf_view(&encoded));
-    enum hm_status status = hm_message_decode_first(kept, &survey->arena, &copy);
+    struct hm_bytes stored = hm_arena_copy(&survey->arena, hm_buf_view(&encoded));
+    enum hm_status status = hm_message_decode_first(stored, &survey->arena, &copy);
     return check_status(survey, (uint16_t)status, (struct hm_bytes){0}) ? copy
                                                                         : (struct hm_message){0};
 }

@@ -106,10 +106,11 @@ static void retry_request(void *context, uint64_t attempt, struct hm_bytes bytes
     }
 }
 
-static void schedule_request(struct registrar *registrar, hm_ms most)
+static void schedule_request(struct registrar *registrar, hm_ms max_delay_ms)
 {
     struct sim_world *world = &registrar->cluster->world;
-    sim_after(world, sim_between(world, 1, most), retry_request, registrar, registrar->attempt);
+    sim_after(world, sim_between(world, 1, max_delay_ms), retry_request, registrar,
+              registrar->attempt);
 }
 
 static void begin(struct registrar *registrar)
@@ -227,7 +228,7 @@ static bool take(struct registrar *registrar, const struct hm_answer *answer)
     return known;
 }
 
-static void check_kept(struct cluster *cluster, size_t name, const struct hm_answer *answer)
+static void check_registration(struct cluster *cluster, size_t name, const struct hm_answer *answer)
 {
     struct hm_arena arena = {0};
     struct hm_bytes owner = reported_owner(answer, &arena);
@@ -249,7 +250,7 @@ static void registrar_answered(struct cluster *cluster, uint64_t connection, str
         message.kind != HM_MSG_answer) {
         sim_fail(&cluster->world, "an answer is none");
     } else if (message.answer.call > END_CALL - REGISTRAR_NAMES) {
-        check_kept(cluster, (size_t)(END_CALL - message.answer.call), &message.answer);
+        check_registration(cluster, (size_t)(END_CALL - message.answer.call), &message.answer);
     } else if (registrar->busy && message.answer.call == registrar->attempt) {
         sim_trace(&cluster->world, "registrar %zu: verb %d of name %zu: %s", registrar->number,
                   registrar->verb, registrar->name,

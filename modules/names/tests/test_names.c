@@ -155,8 +155,8 @@ static void make_words(struct words *words, struct hm_random *random)
 {
     for (size_t i = 0; i < WORDS; i++) {
         struct word *word = &words->items[i];
-        uint64_t most = i % 10 == 0 ? NAMES_TEXT_BYTES_MAX : 14;
-        word->size = (size_t)hm_random_below(random, most) + 1;
+        uint64_t max_length = i % 10 == 0 ? NAMES_TEXT_BYTES_MAX : 14;
+        word->size = (size_t)hm_random_below(random, max_length) + 1;
         for (size_t at = 0; at < word->size; at++) {
             bool differs = at >= word->size - word->size % 14 && hm_random_below(random, 2);
             word->text[at] = differs ? 'z' : 'a';
@@ -252,7 +252,7 @@ TEST(names_may_be_long)
 }
 
 /* An owner is stored once, however many names it has, and is freed with its last name. */
-TEST(an_owner_is_kept_once)
+TEST(an_owner_is_stored_once)
 {
     struct names_map map = {0};
     struct hm_random random;
@@ -283,13 +283,14 @@ TEST(an_owner_is_kept_once)
 
 TEST(plain_text_is_recognized)
 {
-    static const char *const good[] = {"", "a", "Größe", "\u0e01", "\U0001f41d", "\U0010ffff", " "};
+    static const char *const valid[] = {"",           "a",          "Größe", "\u0e01",
+                                        "\U0001f41d", "\U0010ffff", " "};
     static const char *const bad[] = {
         "\x1f",     "a\n",          "\x7f",         "\xc2\x85",         "\x80",
         "\xc0\xaf", "\xe0\x80\xaf", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xf8\x88",
         "\xc3",     "\xe2\x82",     "a\xff"};
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
-        assert_true(hm_utf8_is_plain(hm_bytes_of_text(good[i])));
+    for (size_t i = 0; i < sizeof valid / sizeof *valid; i++) {
+        assert_true(hm_utf8_is_plain(hm_bytes_of_text(valid[i])));
     }
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_false(hm_utf8_is_plain(hm_bytes_of_text(bad[i])));
@@ -484,13 +485,13 @@ TEST(what_is_no_name_is_refused)
 /* ---- pages ---- */
 
 static uint32_t list(struct registry *registry, const char *prefix, const char *after,
-                     uint32_t most, char first[16], char last[16], bool *end)
+                     uint32_t max_count, char first[16], char last[16], bool *end)
 {
     struct hm_arena arena = {0};
     struct hm_message message;
     assert_int_equal(
         query(registry, &(struct hm_message){.kind = HM_MSG_names_list,
-                                             .names_list = {text(prefix), text(after), most}}),
+                                             .names_list = {text(prefix), text(after), max_count}}),
         HM_OK);
     assert_int_equal(
         hm_message_decode_only(registry->outcome.data, HM_MSG_names_page, &arena, &message), HM_OK);
@@ -580,9 +581,9 @@ TEST(bad_snapshots_change_nothing)
         assert_int_equal(take(&registry, 0, key_of(i, name), i % 3 ? "owner" : "another"), HM_OK);
     }
     names_machine.snapshot(&registry.names, &bytes);
-    struct hm_bytes whole = hm_buf_view(&bytes);
-    for (size_t size = 0; size < whole.size; size++) {
-        struct hm_bytes part = {whole.data, size};
+    struct hm_bytes intact = hm_buf_view(&bytes);
+    for (size_t size = 0; size < intact.size; size++) {
+        struct hm_bytes part = {intact.data, size};
         assert_int_equal(names_machine.install(&registry.names, part), HM_BAD_BYTES);
     }
     static const uint8_t twice[] = {2, 2, 0, 1, 'a', 0, 1, 'x', 1, 5, 0, 1, 'b', 0, 1, 'x', 2, 6};
@@ -590,16 +591,16 @@ TEST(bad_snapshots_change_nothing)
                      HM_BAD_BYTES); /* the same owner is defined twice */
     assert_int_equal(registry.names.map.count, 40);
     for (size_t i = 0; i < 3000; i++) {
-        size_t at = hm_random_below(&random, whole.size);
-        uint8_t kept = bytes.data[at];
+        size_t at = hm_random_below(&random, intact.size);
+        uint8_t original_byte = bytes.data[at];
         bytes.data[at] = (uint8_t)hm_random_below(&random, 256);
         struct hm_buf copy = {0};
-        if (names_machine.install(&registry.names, whole) == HM_OK) {
+        if (names_machine.install(&registry.names, intact) == HM_OK) {
             names_machine.snapshot(&registry.names, &copy);
-            assert_true(hm_bytes_equal(hm_buf_view(&copy), whole));
+            assert_true(hm_bytes_equal(hm_buf_view(&copy), intact));
         }
         hm_buf_fini(&copy);
-        bytes.data[at] = kept;
+        bytes.data[at] = original_byte;
     }
     hm_buf_fini(&bytes);
     close_registry(&registry);

@@ -501,10 +501,10 @@ static void take_rows(struct follower *follower, const json_t *answer)
     json_array_foreach(json_object_get(answer, "rows"), i, item) {
         const char *key = json_string_value(json_object_get(item, "key"));
         const json_t *row = json_object_get(item, "row");
-        struct hm_buf *kept = &follower->rows[atoi(key + 1)];
-        hm_buf_clear(kept);
+        struct hm_buf *stored_row = &follower->rows[atoi(key + 1)];
+        hm_buf_clear(stored_row);
         if (!json_is_null(row)) {
-            hm_json_append(row, JSON_COMPACT, kept);
+            hm_json_append(row, JSON_COMPACT, stored_row);
         }
     }
     hm_buf_clear(&follower->version);

@@ -422,8 +422,8 @@ TEST(test_a_restart_without_a_quorum)
         struct machine *holder = world.current = &world.machines[0];
         HM_LOCAL(hm_buf, error);
         HM_LOCAL(hm_buf, held);
-        struct hm_bytes kept = hm_module_load_file(&holder->ctx, HM_VIP_HELD);
-        hm_buf_append(&held, kept.data, kept.size);
+        struct hm_bytes saved_file = hm_module_load_file(&holder->ctx, HM_VIP_HELD);
+        hm_buf_append(&held, saved_file.data, saved_file.size);
         fixture_fini(&holder->ctx);
         world.has_no_quorum = true;
         fixture_init(&holder->ctx, &hm_vip_module, true);

@@ -161,15 +161,15 @@ struct program {
 };
 
 /* A command that waits for its outcome. */
-struct requested {
+struct pending_request {
     struct program *program;
     uint64_t number;
     char key[256]; /* the key of a `get` */
 };
 
-static struct requested *new_request(struct program *program, const char *key)
+static struct pending_request *new_request(struct program *program, const char *key)
 {
-    struct requested *requested = calloc(1, sizeof *requested);
+    struct pending_request *requested = calloc(1, sizeof *requested);
     requested->program = program;
     requested->number = program->commands;
     snprintf(requested->key, sizeof requested->key, "%s", key);
@@ -189,7 +189,7 @@ static void say_refused(uint64_t number, enum hm_status status, const char *reas
 
 static void on_done(void *context, const struct hivemind_outcome *outcome)
 {
-    struct requested *requested = context;
+    struct pending_request *requested = context;
     if (outcome->status == HM_OK) {
         printf("%" PRIu64 " ok %" PRIu64 "\n", requested->number, outcome->index);
     } else {
@@ -201,7 +201,7 @@ static void on_done(void *context, const struct hivemind_outcome *outcome)
 /* The local store now has everything that was committed when the command arrived. */
 static void on_barrier(void *context, const struct hivemind_outcome *outcome)
 {
-    struct requested *requested = context;
+    struct pending_request *requested = context;
     if (outcome->status == HM_OK) {
         say_value(requested->program, requested->number, requested->key);
     } else {
@@ -211,7 +211,7 @@ static void on_barrier(void *context, const struct hivemind_outcome *outcome)
 }
 
 /* Prints an error immediately if the library rejected the call. */
-static void taken(struct program *program, struct requested *requested, enum hm_status status)
+static void taken(struct program *program, struct pending_request *requested, enum hm_status status)
 {
     if (status != HM_OK) {
         say_refused(requested->number, status, hivemind_error(program->server));
@@ -223,13 +223,13 @@ static void set(struct program *program, const char *key, const char *value, con
 {
     char entry[LINE_MAX + 3];
     size_t size = (size_t)snprintf(entry, sizeof entry, "%s%c%s%c%s", key, 0, value, 0, old) + 1;
-    struct requested *requested = new_request(program, key);
+    struct pending_request *requested = new_request(program, key);
     taken(program, requested, hivemind_submit(program->log, entry, size, on_done, requested));
 }
 
 static void get(struct program *program, const char *key)
 {
-    struct requested *requested = new_request(program, key);
+    struct pending_request *requested = new_request(program, key);
     taken(program, requested, hivemind_barrier(program->log, on_barrier, requested));
 }
 
@@ -308,14 +308,14 @@ static void save(struct program *program, const char *path)
         return;
     }
     FILE *file = fopen(path, "wb");
-    bool good = file && fwrite(data, 1, size, file) == size;
-    good = file && fclose(file) == 0 && good;
-    printf("%" PRIu64 " %s\n", program->commands, good ? "ok 0" : "refused IO cannot write");
+    bool ok = file && fwrite(data, 1, size, file) == size;
+    ok = file && fclose(file) == 0 && ok;
+    printf("%" PRIu64 " %s\n", program->commands, ok ? "ok 0" : "refused IO cannot write");
 }
 
 static void change(struct program *program, const char *what, const char *name)
 {
-    struct requested *requested = new_request(program, name);
+    struct pending_request *requested = new_request(program, name);
     struct hivemind_id id = hivemind_id_of(name);
     enum hm_status status;
     if (strcmp(what, "join") == 0) {
@@ -470,19 +470,19 @@ int main(int argc, char **argv)
         return 2;
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
-    bool good = start(&program, argv[2], argv[3], log);
+    bool ok = start(&program, argv[2], argv[3], log);
     free(snapshot_bytes);
     /* The application's event loop needs two descriptors and no timer. */
-    while (good && !program.quit) {
+    while (ok && !program.quit) {
         struct pollfd fds[2] = {{.fd = hivemind_fd(program.server), .events = POLLIN},
                                 {.fd = STDIN_FILENO, .events = POLLIN}};
         poll(fds, 2, -1);
         if (fds[1].revents) {
             read_commands(&program);
         }
-        good = hivemind_step(program.server) == HM_OK;
+        ok = hivemind_step(program.server) == HM_OK;
     }
     hivemind_server_free(program.server);
     clear(&program.store);
-    return good ? 0 : 1;
+    return ok ? 0 : 1;
 }

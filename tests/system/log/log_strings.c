@@ -211,13 +211,13 @@ int main(int argc, char **argv)
         list_free(list);
         return 1;
     }
-    bool good = true;
-    while (good) {
+    bool ok = true;
+    while (ok) {
         struct pollfd fds[2] = {{.fd = hivemind_fd(list->server), .events = POLLIN},
                                 {.fd = STDIN_FILENO, .events = POLLIN}};
         poll(fds, 2, -1);
-        good = !fds[1].revents || read_lines(list);
-        good = hivemind_step(list->server) == HM_OK && good;
+        ok = !fds[1].revents || read_lines(list);
+        ok = hivemind_step(list->server) == HM_OK && ok;
     }
     list_free(list);
     return 0;

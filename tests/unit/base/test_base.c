@@ -51,14 +51,14 @@ TEST(test_addr_text)
     const struct {
         const char *text;
         const char *printed;
-    } good[] = {{"10.0.0.1", "10.0.0.1:9610"},           {"10.0.0.1:53", "10.0.0.1:53"},
-                {"2001:db8::1", "[2001:db8::1]:9610"},   {"::ffff:10.0.0.1", "10.0.0.1:9610"},
-                {"[::ffff:10.0.0.1]:53", "10.0.0.1:53"}, {"[::1]:80", "[::1]:80"}};
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
+    } valid[] = {{"10.0.0.1", "10.0.0.1:9610"},           {"10.0.0.1:53", "10.0.0.1:53"},
+                 {"2001:db8::1", "[2001:db8::1]:9610"},   {"::ffff:10.0.0.1", "10.0.0.1:9610"},
+                 {"[::ffff:10.0.0.1]:53", "10.0.0.1:53"}, {"[::1]:80", "[::1]:80"}};
+    for (size_t i = 0; i < sizeof valid / sizeof *valid; i++) {
         struct hm_addr addr;
         char text[HM_ADDR_TEXT_BYTES];
-        assert_true(hm_addr_parse(good[i].text, 9610, &addr));
-        assert_string_equal(hm_addr_format(&addr, text), good[i].printed);
+        assert_true(hm_addr_parse(valid[i].text, 9610, &addr));
+        assert_string_equal(hm_addr_format(&addr, text), valid[i].printed);
     }
     const char *bad[] = {"",     "10.0.0", "10.0.0.1:", "10.0.0.1:0", "10.0.0.1:65536",
                          "[::1", "[::1]x", "host:80"};
@@ -70,12 +70,12 @@ TEST(test_addr_text)
 
 TEST(test_addr_of_one_machine)
 {
-    const char *good[] = {"10.0.0.1", "127.0.0.1", "223.255.255.255", "240.0.0.1", "fe80::1"};
+    const char *valid[] = {"10.0.0.1", "127.0.0.1", "223.255.255.255", "240.0.0.1", "fe80::1"};
     const char *bad[] = {"0.0.0.0", "::", "224.0.0.1", "239.1.2.3", "255.255.255.255", "ff02::1"};
     struct hm_addr addr = {0};
     assert_false(hm_addr_is_unicast(&addr));
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
-        assert_true(hm_addr_parse(good[i], 0, &addr) && hm_addr_is_unicast(&addr));
+    for (size_t i = 0; i < sizeof valid / sizeof *valid; i++) {
+        assert_true(hm_addr_parse(valid[i], 0, &addr) && hm_addr_is_unicast(&addr));
     }
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_true(hm_addr_parse(bad[i], 0, &addr) && !hm_addr_is_unicast(&addr));
@@ -119,10 +119,10 @@ TEST(test_how_far_an_address_reaches)
 
 TEST(test_labels)
 {
-    const char *good[] = {"a", "web-1", "9", "xn--a"};
+    const char *valid[] = {"a", "web-1", "9", "xn--a"};
     const char *bad[] = {"", "-a", "a-", "a.b", "a_b", "\xc3\xa4"};
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
-        struct hm_name name = hm_name_of(good[i]);
+    for (size_t i = 0; i < sizeof valid / sizeof *valid; i++) {
+        struct hm_name name = hm_name_of(valid[i]);
         assert_true(hm_name_is_label(&name));
     }
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
@@ -137,13 +137,13 @@ TEST(test_labels)
 TEST(test_names_of_virtual_hosts)
 {
     static const char label[] = "a23456789-123456789-123456789-123456789-123456789-123456789-123";
-    const char *good[] = {"a", "shop.example", "*.shop.example", "my_shop.example", "1.a", label};
+    const char *valid[] = {"a", "shop.example", "*.shop.example", "my_shop.example", "1.a", label};
     const char *bad[] = {
         "",   ".",     "-x.shop.example", "x-.shop.example", "../../x", "a..b",         "a.b.", "*",
         "*.", "a.*.b", "10.0.0.1",        "a b.com",         "a/b.com", "_tcp.example", "*.*.a"};
     char text[300];
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
-        assert_true(hm_name_is_vhost(hm_bytes_of_text(good[i])));
+    for (size_t i = 0; i < sizeof valid / sizeof *valid; i++) {
+        assert_true(hm_name_is_vhost(hm_bytes_of_text(valid[i])));
     }
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_false(hm_name_is_vhost(hm_bytes_of_text(bad[i])));
@@ -259,10 +259,10 @@ TEST(test_an_array_releases_what_it_does_not_use)
         array = hm_grow(array, i, sizeof *array);
         array[i] = i;
     }
-    size_t whole = malloc_usable_size(array);
-    assert_true(whole >= 131072 * sizeof *array);
+    size_t peak_size = malloc_usable_size(array);
+    assert_true(peak_size >= 131072 * sizeof *array);
     array = hm_shrink(array, 32768, sizeof *array);
-    assert_int_equal(malloc_usable_size(array), whole);
+    assert_int_equal(malloc_usable_size(array), peak_size);
     array = hm_shrink(array, 32767, sizeof *array);
     assert_true(malloc_usable_size(array) < 70000 * sizeof *array);
     array = hm_shrink(array, 0, sizeof *array);

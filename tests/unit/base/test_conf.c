@@ -242,7 +242,7 @@ TEST(test_address_port, set_up, tear_down)
 static enum hm_status merge(struct fixture *fixture, const char *main, const char *more,
                             struct hm_conf **out)
 {
-    struct hm_conf *conf = hm_conf_new(fixture->schema, HM_CONF_WHOLE);
+    struct hm_conf *conf = hm_conf_new(fixture->schema, HM_CONF_STRICT);
     hm_conf_add(conf, "main.yaml", hm_bytes_of_text(main), &fixture->errors);
     hm_conf_add(conf, "conf.d/a.yaml", hm_bytes_of_text(more), &fixture->errors);
     *out = conf;
@@ -321,7 +321,7 @@ TEST(test_peek, set_up, tear_down)
 TEST(test_broken_values_are_left_out, set_up, tear_down)
 {
     struct fixture *fixture = *given;
-    struct hm_conf *conf = hm_conf_new(fixture->schema, HM_CONF_WHOLE);
+    struct hm_conf *conf = hm_conf_new(fixture->schema, HM_CONF_STRICT);
     hm_conf_add(conf, "a.yaml",
                 hm_bytes_of_text("key_file: k\nroles: {a: b}\njoin: [a, -b, c]\nlog_level: x\n"
                                  "dns: [1]\nservices: [web, {name: a, port: 1}]\n"),
@@ -338,7 +338,7 @@ TEST(test_broken_values_are_left_out, set_up, tear_down)
     assert_int_equal(hm_conf_integer(hm_conf_get(root, "dns"), "cache"), 65536);
     hm_conf_free(conf);
 
-    conf = hm_conf_new(fixture->schema, HM_CONF_WHOLE);
+    conf = hm_conf_new(fixture->schema, HM_CONF_STRICT);
     hm_conf_add(conf, "a.yaml", hm_bytes_of_text("name: a\nkey_file: @\n"), &fixture->errors);
     assert_int_equal(hm_conf_finish(conf, &fixture->errors), HM_BAD_CONFIG);
     assert_string_equal(hm_conf_text(hm_conf_root(conf), "name"), "a");

@@ -125,7 +125,7 @@ TEST(reports_resolvers_without_an_answer)
     struct sockaddr_in name = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(0x7f000002)};
     socklen_t size = sizeof name;
     struct hm_addr server_addr;
-    struct hm_addr beside;
+    struct hm_addr other_resolver;
     struct hm_buf why = {0};
     char want[128];
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
@@ -133,7 +133,7 @@ TEST(reports_resolvers_without_an_answer)
     assert_int_equal(getsockname(fd, (struct sockaddr *)&name, &size), 0);
     unsigned port = ntohs(name.sin_port);
     assert_true(hm_addr_parse("127.0.0.2", (uint16_t)port, &server_addr));
-    assert_true(hm_addr_parse("127.0.0.1", (uint16_t)port, &beside));
+    assert_true(hm_addr_parse("127.0.0.1", (uint16_t)port, &other_resolver));
 
     assert_false(hm_port_is_open(&server_addr, &why));
     hm_put_u8(&why, 0);
@@ -143,7 +143,7 @@ TEST(reports_resolvers_without_an_answer)
     hm_buf_clear(&why);
     assert_int_equal(listen(fd, 1), 0);
     assert_true(hm_port_is_open(&server_addr, &why));
-    assert_false(hm_port_is_open(&beside, &why));
+    assert_false(hm_port_is_open(&other_resolver, &why));
     hm_put_u8(&why, 0);
     snprintf(want, sizeof want, "nothing listens on 127.0.0.1:%u, only on 127.0.0.2:%u", port,
              port);
@@ -306,7 +306,7 @@ TEST(queries_dns)
     static const uint8_t reply[] = {0x12, 0x34, 0x85, 0x83, 0, 1, 0, 2, 0, 0, 0, 0};
     struct hm_buf question = {0};
     struct hm_dns_response read;
-    struct hm_addr nobody;
+    struct hm_addr closed_port;
     assert_true(hm_dns_probe_write_query(0x1234, "web.home.arpa.", HM_DNS_TYPE_A, &question));
     assert_int_equal(question.size, 12 + 15 + 4);
     assert_memory_equal(question.data + 12, "\3web\4home\4arpa\0\0\1\0\1", 19);
@@ -319,8 +319,8 @@ TEST(queries_dns)
     hm_buf_clear(&question);
     assert_false(hm_dns_probe_write_query(1, "web..arpa", HM_DNS_TYPE_A, &question));
     hm_buf_fini(&question);
-    assert_true(hm_addr_parse("127.0.0.1:1", 0, &nobody));
-    assert_int_equal(hm_dns_probe_query(&nobody, "home.arpa", HM_DNS_TYPE_SOA, 5000, &read),
+    assert_true(hm_addr_parse("127.0.0.1:1", 0, &closed_port));
+    assert_int_equal(hm_dns_probe_query(&closed_port, "home.arpa", HM_DNS_TYPE_SOA, 5000, &read),
                      HM_UNREACHABLE);
 }
 
@@ -362,7 +362,7 @@ TEST(knows_what_an_operator_has_edited)
     hm_buf_fini(&edited);
 }
 
-TEST(writes_a_file_whole_or_not)
+TEST(writes_a_file_atomically)
 {
     const struct hm_file_owner owner = {getuid(), getgid(), 0640};
     char directory[] = "/tmp/hivemind-machine-XXXXXX";

@@ -199,14 +199,14 @@ enum hm_status hm_module_request(struct hm_module_ctx *ctx,
 void hm_module_save_file(struct hm_module_ctx *ctx, const char *file, struct hm_bytes content)
 {
     (void)file;
-    hm_buf_clear(&ctx->kept);
-    hm_buf_append(&ctx->kept, content.data, content.size);
+    hm_buf_clear(&ctx->saved_file);
+    hm_buf_append(&ctx->saved_file, content.data, content.size);
 }
 
 struct hm_bytes hm_module_load_file(struct hm_module_ctx *ctx, const char *file)
 {
     (void)file;
-    return hm_buf_view(&ctx->kept);
+    return hm_buf_view(&ctx->saved_file);
 }
 
 struct hm_id hm_module_node_id(const struct hm_module_ctx *ctx)
@@ -432,7 +432,7 @@ void stop(struct running *running)
     hm_buf_fini(&running->ctx.write);
     hm_buf_fini(&running->ctx.answer);
     hm_buf_fini(&running->ctx.body);
-    hm_buf_fini(&running->ctx.kept);
+    hm_buf_fini(&running->ctx.saved_file);
     hm_buf_fini(&running->ctx.requested);
     end_section(running);
 }

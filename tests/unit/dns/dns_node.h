@@ -31,12 +31,12 @@ struct hm_module_ctx {
     hm_ms wake;
     struct hm_buf details;
     struct hm_buf logs;
-    struct hm_buf write;     /* the pending write */
-    hm_ms deadline;          /* deadline of the pending write */
-    struct hm_buf answer;    /* the last response */
-    struct hm_buf body;      /* body of the last response */
-    struct hm_buf kept;      /* the last saved file */
-    struct hm_buf requested; /* the last request to another node */
+    struct hm_buf write;      /* the pending write */
+    hm_ms deadline;           /* deadline of the pending write */
+    struct hm_buf answer;     /* the last response */
+    struct hm_buf body;       /* body of the last response */
+    struct hm_buf saved_file; /* the last saved file */
+    struct hm_buf requested;  /* the last request to another node */
     struct hm_id request_target;
     uint64_t request_count;
     uint64_t writes;

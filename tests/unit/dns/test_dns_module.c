@@ -853,7 +853,7 @@ static bool is_right(bool is_control, const char *others)
     return right;
 }
 
-TEST(test_most_clocks_decide)
+TEST(test_the_majority_of_clocks_decides)
 {
     assert_true(is_right(true, "")); /* a cluster of one */
     assert_true(is_right(true, "cC"));

@@ -88,7 +88,7 @@ TEST(test_any)
 /* The reverse name of an address parses back to that address. Other names are rejected. */
 TEST(test_addresses)
 {
-    static const char *const not_whole[] = {"0.0.10.in-addr.arpa",    "1.0.0.0.10.in-addr.arpa",
+    static const char *const malformed[] = {"0.0.10.in-addr.arpa",    "1.0.0.0.10.in-addr.arpa",
                                             "01.0.0.10.in-addr.arpa", "256.0.0.10.in-addr.arpa",
                                             "x.0.0.10.in-addr.arpa",  "1.0.0.10.ip6.arpa",
                                             "corp.internal",          "."};
@@ -105,8 +105,8 @@ TEST(test_addresses)
         assert_true(hm_dns_name_address(&name, &addr));
         assert_true(hm_addr_equal(&addr, &from));
     }
-    for (size_t i = 0; i < sizeof not_whole / sizeof *not_whole; i++) {
-        assert_int_equal(hm_dns_name_parse(not_whole[i], &name), HM_OK);
+    for (size_t i = 0; i < sizeof malformed / sizeof *malformed; i++) {
+        assert_int_equal(hm_dns_name_parse(malformed[i], &name), HM_OK);
         assert_false(hm_dns_name_address(&name, &addr));
     }
 }

@@ -204,10 +204,10 @@ TEST(test_opcodes_and_counts)
     assert_int_equal(rcode_of(fixture, packet, size), -1);
     packet[2] = 1;
     for (size_t place = 5; place <= 11; place += 2) {
-        uint8_t kept = packet[place];
+        uint8_t original_byte = packet[place];
         packet[place] = 2;
         assert_int_equal(rcode_of(fixture, packet, size), HM_DNS_FORMERR);
-        packet[place] = kept;
+        packet[place] = original_byte;
     }
     packet[5] = 0;
     assert_int_equal(rcode_of(fixture, packet, size), HM_DNS_FORMERR);

@@ -292,11 +292,11 @@ static size_t next_long(struct hm_dns_stream *stream, uint8_t *out)
     return write_long(out, written);
 }
 
-static void end_long(struct hm_dns_stream *stream, bool whole)
+static void end_long(struct hm_dns_stream *stream, bool is_complete)
 {
     struct long_answer *answer =
         (struct long_answer *)(void *)((char *)stream - offsetof(struct long_answer, stream));
-    __atomic_store_n(&answer->ended, whole ? 1 : -1, __ATOMIC_SEQ_CST);
+    __atomic_store_n(&answer->ended, is_complete ? 1 : -1, __ATOMIC_SEQ_CST);
 }
 
 static size_t start_long(struct hm_dns_transferrer *transferrer, struct hm_dns_answerer *answerer,
@@ -499,7 +499,7 @@ struct fd_store {
     struct {
         char name[64];
         int fd;
-    } kept[16];
+    } sockets[16];
     size_t count;
 };
 
@@ -508,8 +508,9 @@ static void keep(void *context, const char *name, const int *fds, size_t count)
     struct fd_store *fd_store = context;
     for (size_t i = 0; i < count; i++) {
         assert_true(fd_store->count < 16 && strlen(name) < 64 && !strchr(name, ':'));
-        snprintf(fd_store->kept[fd_store->count].name, sizeof fd_store->kept->name, "%s", name);
-        fd_store->kept[fd_store->count++].fd = dup(fds[i]);
+        snprintf(fd_store->sockets[fd_store->count].name, sizeof fd_store->sockets->name, "%s",
+                 name);
+        fd_store->sockets[fd_store->count++].fd = dup(fds[i]);
     }
 }
 
@@ -517,17 +518,17 @@ static int take(void *context, const char *name, size_t i)
 {
     const struct fd_store *fd_store = context;
     for (size_t at = 0; at < fd_store->count; at++) {
-        if (strcmp(fd_store->kept[at].name, name) == 0 && i-- == 0) {
-            return dup(fd_store->kept[at].fd);
+        if (strcmp(fd_store->sockets[at].name, name) == 0 && i-- == 0) {
+            return dup(fd_store->sockets[at].fd);
         }
     }
     return -1;
 }
 
-static const char *kept(void *context, size_t i)
+static const char *get_saved_name(void *context, size_t i)
 {
     const struct fd_store *fd_store = context;
-    return i < fd_store->count ? fd_store->kept[i].name : NULL;
+    return i < fd_store->count ? fd_store->sockets[i].name : NULL;
 }
 
 static void drop(void *context, const char *name)
@@ -537,10 +538,10 @@ static void drop(void *context, const char *name)
     size_t left = 0;
     snprintf(gone, sizeof gone, "%s", name);
     for (size_t i = 0; i < fd_store->count; i++) {
-        if (strcmp(fd_store->kept[i].name, gone) == 0) {
-            close(fd_store->kept[i].fd);
+        if (strcmp(fd_store->sockets[i].name, gone) == 0) {
+            close(fd_store->sockets[i].fd);
         } else {
-            fd_store->kept[left++] = fd_store->kept[i];
+            fd_store->sockets[left++] = fd_store->sockets[i];
         }
     }
     fd_store->count = left;
@@ -565,7 +566,7 @@ TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
     const struct hm_module_io io = {.context = &fd_store,
                                     .save_sockets = keep,
                                     .take_socket = take,
-                                    .saved_name = kept,
+                                    .saved_name = get_saved_name,
                                     .drop_sockets = drop};
     start_on(running, "127.0.0.1", 60000);
     start_again(running, &io, 3);

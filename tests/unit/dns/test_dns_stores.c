@@ -28,9 +28,9 @@ static void make_name(struct hm_random *random, char out[64])
     out[0] = '\0';
     for (uint64_t count = 1 + hm_random_below(random, 3); count > 0; count--) {
         /* A wildcard may only be the first label. */
-        size_t most = size ? 3 : 4;
-        size +=
-            (size_t)snprintf(out + size, 64 - size, "%s.", labels[hm_random_below(random, most)]);
+        size_t label_choices = size ? 3 : 4;
+        size += (size_t)snprintf(out + size, 64 - size, "%s.",
+                                 labels[hm_random_below(random, label_choices)]);
     }
     snprintf(out + size, 64 - size, ZONE);
 }

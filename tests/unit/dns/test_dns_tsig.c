@@ -101,10 +101,10 @@ static bool ldns_accepts(const struct message *message, const ldns_rdf *before, 
     ldns_pkt *packet = parse(message);
     assert_non_null(ldns_pkt_tsig(packet));
     *mac = ldns_rdf_clone(ldns_rr_rdf(ldns_pkt_tsig(packet), 3));
-    bool good = ldns_pkt_tsig_verify_next(packet, message->bytes, message->size, "key.test.",
-                                          SECRET_TEXT, before, next);
+    bool is_valid = ldns_pkt_tsig_verify_next(packet, message->bytes, message->size, "key.test.",
+                                              SECRET_TEXT, before, next);
     ldns_pkt_free(packet);
-    return good;
+    return is_valid;
 }
 
 TEST(test_answers_ldns)
@@ -118,7 +118,7 @@ TEST(test_answers_ldns)
         struct hm_dns_tsig tsig;
         assert_int_equal(hm_dns_tsig_verify_request(request.bytes, &request.size, time + FUDGE,
                                                     find_key, &key, &tsig),
-                         HM_DNS_TSIG_GOOD);
+                         HM_DNS_TSIG_VALID);
         assert_int_equal(request.size, plain.size);
         assert_memory_equal(request.bytes, plain.bytes, plain.size);
         for (int next = 0; next < 3; next++) {
@@ -150,7 +150,7 @@ TEST(test_queries_ldns)
             struct message answer =
                 sign_by_ldns(true, of_ldns[i].name, mac, next > 0, &answer_mac, &time);
             assert_int_equal(hm_dns_tsig_verify_answer(&tsig, answer.bytes, &answer.size, time),
-                             HM_DNS_TSIG_GOOD);
+                             HM_DNS_TSIG_VALID);
             assert_int_equal(answer.size, make_message(true).size);
             ldns_rdf_deep_free(mac);
             mac = answer_mac;
@@ -173,7 +173,7 @@ TEST(test_vectors)
         bool enough = vectors[i].mac_size >= full[vectors[i].algorithm] / 2;
         assert_int_equal(
             hm_dns_tsig_verify_request(message, &size, VECTOR_TIME, find_key, &key, &tsig),
-            enough ? HM_DNS_TSIG_GOOD : HM_DNS_TSIG_MALFORMED);
+            enough ? HM_DNS_TSIG_VALID : HM_DNS_TSIG_MALFORMED);
         if (enough) {
             assert_int_equal(tsig.peer_time, VECTOR_TIME);
             assert_int_equal(tsig.mac_size, vectors[i].mac_size);
@@ -233,7 +233,7 @@ TEST(test_changed)
         enum hm_dns_tsig_result result =
             hm_dns_tsig_verify_request(message, &size, VECTOR_TIME, find_key, &key, &tsig);
         if (at >= 2) { /* skip the id: TSIG signs its own copy of the id */
-            assert_int_not_equal(result, HM_DNS_TSIG_GOOD);
+            assert_int_not_equal(result, HM_DNS_TSIG_VALID);
         }
         memcpy(message, vectors[0].message, sizeof message);
         size = at;
@@ -255,7 +255,7 @@ TEST(test_unsigned_between)
     server.error = 0;
     message.size = hm_dns_tsig_sign(&server, message.bytes, message.size, VECTOR_TIME);
     assert_int_equal(hm_dns_tsig_verify_answer(&client, message.bytes, &message.size, VECTOR_TIME),
-                     HM_DNS_TSIG_GOOD);
+                     HM_DNS_TSIG_VALID);
     for (int i = 0; i < 99; i++) {
         message = make_message(true);
         assert_int_equal(
@@ -300,8 +300,8 @@ static ldns_pkt *query_signed(struct dns_fixture *fixture, const char *name, boo
     assert_int_equal(ldns_wire2pkt(&packet, fixture->out, size), LDNS_STATUS_OK);
     assert_non_null(ldns_pkt_tsig(packet));
     assert_true(tcp || size <= 1232);
-    bool good = ldns_pkt_tsig_verify(packet, fixture->out, size, "key.test.", SECRET_TEXT, mac);
-    assert_int_equal(good, ldns_pkt_get_rcode(packet) != LDNS_RCODE_NOTAUTH);
+    bool is_valid = ldns_pkt_tsig_verify(packet, fixture->out, size, "key.test.", SECRET_TEXT, mac);
+    assert_int_equal(is_valid, ldns_pkt_get_rcode(packet) != LDNS_RCODE_NOTAUTH);
     ldns_rdf_deep_free(mac);
     return packet;
 }

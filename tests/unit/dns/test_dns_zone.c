@@ -563,9 +563,9 @@ static void *read_on(void *argument)
         for (unsigned i = 0; i < count; i++) {
             sum += out[size + (i + 1U) * 16U - 1];
         }
-        bool whole = answer == size + count * 16U &&
-                     ((count == 4 && sum == 10) || (count == 8 && sum == 36));
-        reader->wrong += !whole;
+        bool is_consistent = answer == size + count * 16U &&
+                             ((count == 4 && sum == 10) || (count == 8 && sum == 36));
+        reader->wrong += !is_consistent;
         reader->answers++;
         urcu_qsbr_quiescent_state();
     }

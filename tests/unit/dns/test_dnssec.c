@@ -60,17 +60,17 @@ static void expect_signed(const ldns_rr_list *all, const ldns_rr *of, size_t cou
     ldns_rr_list *signatures = records_of(all, ldns_rr_owner(of), LDNS_RR_TYPE_RRSIG, type);
     ldns_rr_list *keys =
         records_of(all, ldns_rr_owner(ldns_rr_list_rr(all, 0)), LDNS_RR_TYPE_DNSKEY, 0);
-    ldns_rr_list *good = ldns_rr_list_new();
+    ldns_rr_list *verifying_keys = ldns_rr_list_new();
     if (ldns_rr_list_rr_count(signatures) != count) {
         fail_msg("%zu signatures: %s", ldns_rr_list_rr_count(signatures), text_of(of));
     }
     if (count) {
-        ldns_status status = ldns_verify_time(set, signatures, keys, time, good);
+        ldns_status status = ldns_verify_time(set, signatures, keys, time, verifying_keys);
         if (status != LDNS_STATUS_OK) {
             fail_msg("%s: %s", ldns_get_errorstr_by_id(status), text_of(of));
         }
     }
-    ldns_rr_list_free(good);
+    ldns_rr_list_free(verifying_keys);
     ldns_rr_list_free(keys);
     ldns_rr_list_free(signatures);
     ldns_rr_list_free(set);
@@ -78,7 +78,7 @@ static void expect_signed(const ldns_rr_list *all, const ldns_rr *of, size_t cou
 
 /* Checks that the NSEC records match those that ldns generates, and that all authoritative data
  * is signed. */
-static void expect_good_zone(const struct hm_dns_image *signed_zone, time_t time, size_t keys)
+static void expect_valid_zone(const struct hm_dns_image *signed_zone, time_t time, size_t keys)
 {
     ldns_rr_list *all = dnssec_zone_records(signed_zone);
     ldns_dnssec_zone *theirs = ldns_dnssec_zone_new();
@@ -200,11 +200,11 @@ TEST(test_zone_is_valid)
     struct hm_dnssec_signer signer = dnssec_zone_signer(1);
     struct hm_dns_image *plain = dnssec_zone_read(zone_text);
     struct hm_dns_image *image = hm_dnssec_sign_zone(&signer, plain, NULL, NULL);
-    expect_good_zone(image, DNSSEC_ZONE_TIME, 1);
+    expect_valid_zone(image, DNSSEC_ZONE_TIME, 1);
     /* Signatures remain valid for a clock that is a day slow, and after two weeks without
      * re-signing. */
-    expect_good_zone(image, DNSSEC_ZONE_TIME - HM_DNSSEC_DAY_S, 1);
-    expect_good_zone(image, DNSSEC_ZONE_TIME + 14 * HM_DNSSEC_DAY_S, 1);
+    expect_valid_zone(image, DNSSEC_ZONE_TIME - HM_DNSSEC_DAY_S, 1);
+    expect_valid_zone(image, DNSSEC_ZONE_TIME + 14 * HM_DNSSEC_DAY_S, 1);
     hm_dns_image_release(image);
     hm_dns_image_release(plain);
 }
@@ -216,7 +216,7 @@ TEST(test_two_keys)
     signer.active = 1;
     struct hm_dns_image *plain = dnssec_zone_read(zone_text);
     struct hm_dns_image *image = hm_dnssec_sign_zone(&signer, plain, NULL, NULL);
-    expect_good_zone(image, DNSSEC_ZONE_TIME, 2);
+    expect_valid_zone(image, DNSSEC_ZONE_TIME, 2);
     hm_dns_image_release(image);
     hm_dns_image_release(plain);
 }
@@ -253,7 +253,7 @@ TEST(test_p256_zone_is_valid)
         assert_true(hm_dnssec_key_read((struct hm_bytes){secret, size}, &signer.keys[0]));
         struct hm_dns_image *plain = dnssec_zone_read(zone_text);
         struct hm_dns_image *image = hm_dnssec_sign_zone(&signer, plain, NULL, NULL);
-        expect_good_zone(image, DNSSEC_ZONE_TIME, 1);
+        expect_valid_zone(image, DNSSEC_ZONE_TIME, 1);
         hm_dns_image_release(image);
         hm_dns_image_release(plain);
     }
@@ -282,7 +282,7 @@ static void expect_same(const struct hm_dns_image *a, const struct hm_dns_image 
 }
 
 /* Signing random changes incrementally gives the same result as signing the whole zone. */
-TEST(test_changes_are_as_the_whole)
+TEST(test_incremental_signing_matches_full_signing)
 {
     static const char *const lines[] = {
         "a.corp.internal. 60 IN A 10.0.0.1\n",
@@ -316,12 +316,12 @@ TEST(test_changes_are_as_the_whole)
         signer.time += step % 50 == 49 ? HM_DNSSEC_DAY_S : 0;
         struct hm_dns_image *now =
             hm_dnssec_sign_zone(&signer, plain_now, step % 50 == 49 ? NULL : plain, image);
-        struct hm_dns_image *whole = hm_dnssec_sign_zone(&signer, plain_now, NULL, NULL);
-        expect_same(now, whole);
+        struct hm_dns_image *fully_signed = hm_dnssec_sign_zone(&signer, plain_now, NULL, NULL);
+        expect_same(now, fully_signed);
         if (step % 20 == 0) {
-            expect_good_zone(now, signer.time, 1);
+            expect_valid_zone(now, signer.time, 1);
         }
-        hm_dns_image_release(whole);
+        hm_dns_image_release(fully_signed);
         hm_dns_image_release(image);
         hm_dns_image_release(plain);
         image = now;
@@ -380,7 +380,7 @@ static uint64_t served_addresses(struct dns_fixture *fixture, struct hm_dnssec_s
 
 /* A signature covers a whole RRset, so the served subset is fixed. The choice is deterministic,
  * and a new address replaces at most one other. */
-TEST(test_most_answers)
+TEST(test_answer_limit)
 {
     struct dns_fixture fixture = {0};
     struct hm_dnssec_served served = {0};

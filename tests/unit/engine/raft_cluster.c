@@ -144,8 +144,8 @@ static void disk_store(struct disk *disk, struct hm_bytes bytes)
     struct hm_arena arena = {0};
     struct hm_message message;
     struct hm_reader in = hm_reader_of(bytes);
-    bool good = hm_message_decode(&in, &arena, &message) == HM_OK;
-    CHECK(good, "a PERSIST does not decode");
+    bool ok = hm_message_decode(&in, &arena, &message) == HM_OK;
+    CHECK(ok, "a PERSIST does not decode");
     if (message.kind == HM_MSG_log_hard_state) {
         disk->term = message.log_hard_state.term;
         disk->vote = message.log_hard_state.vote;
@@ -511,9 +511,9 @@ static void start(struct cluster *c, struct node *node)
     if (disk->snapshot.size) {
         struct hm_arena arena = {0};
         struct hm_message message;
-        bool good =
+        bool ok =
             hm_message_decode_only(disk->snapshot, HM_MSG_log_snapshot, &arena, &message) == HM_OK;
-        CHECK(good, "the stored snapshot does not decode");
+        CHECK(ok, "the stored snapshot does not decode");
         restore(node, &message);
         hm_arena_fini(&arena);
     }

@@ -197,11 +197,11 @@ TEST(test_partial_view)
 
 static size_t observers(void *context, const struct hm_id *target,
                         bool (*is_live)(void *live_context, const struct hm_id *id),
-                        void *live_context, struct hm_peer *out, size_t most)
+                        void *live_context, struct hm_peer *out, size_t capacity)
 {
     size_t count = 0;
     (void)context;
-    for (uint64_t i = 0; i < PEERS && count < most && count < 8; i++) {
+    for (uint64_t i = 0; i < PEERS && count < capacity && count < 8; i++) {
         struct hm_peer peer = peer_of(i);
         if (!hm_id_equal(&peer.id, target) && is_live(live_context, &peer.id)) {
             out[count++] = peer;
@@ -210,11 +210,11 @@ static size_t observers(void *context, const struct hm_id *target,
     return count;
 }
 
-static size_t controls(void *context, struct hm_peer *out, size_t most)
+static size_t controls(void *context, struct hm_peer *out, size_t capacity)
 {
     (void)context;
     out[0] = peer_of(0);
-    return most > 0;
+    return capacity > 0;
 }
 
 static bool member(void *context, const struct hm_id *id, struct hm_peer *out)

@@ -30,11 +30,11 @@ static size_t number_of(const struct hm_id *id)
 
 static size_t observers(void *context, const struct hm_id *target,
                         bool (*is_live)(void *live_context, const struct hm_id *id),
-                        void *live_context, struct hm_peer *out, size_t most)
+                        void *live_context, struct hm_peer *out, size_t capacity)
 {
     const struct world *world = context;
     size_t count = 0;
-    for (size_t step = 1; step < NODES && count < WATCH && count < most; step++) {
+    for (size_t step = 1; step < NODES && count < WATCH && count < capacity; step++) {
         struct hm_peer peer = peer_of((number_of(target) + NODES - step) % NODES);
         if (!world->left[number_of(&peer.id)] && is_live(live_context, &peer.id)) {
             out[count++] = peer;
@@ -43,10 +43,10 @@ static size_t observers(void *context, const struct hm_id *target,
     return count;
 }
 
-static size_t controls(void *context, struct hm_peer *out, size_t most)
+static size_t controls(void *context, struct hm_peer *out, size_t capacity)
 {
     (void)context;
-    (void)most;
+    (void)capacity;
     for (size_t i = 0; i < 3; i++) {
         out[i] = peer_of(i + 1);
     }

@@ -44,7 +44,8 @@ static void find_neighbours(const struct hm_rings *rings, size_t number, struct 
     uint32_t around[HM_RINGS_SLICE_MAX];
     for (uint32_t side = 0; side < 2 * RINGS; side++) {
         size_t at = 0;
-        hm_rings_beside(rings, side / 2, id_of(NULL, (uint32_t)number), side % 2 == 0, around, 1);
+        hm_rings_neighbors(rings, side / 2, id_of(NULL, (uint32_t)number), side % 2 == 0, around,
+                           1);
         while (at < node->peer_count && net_node(&node->peers[at].id) != around[0]) {
             at++;
         }

@@ -158,8 +158,8 @@ static bool run_lanes_until(struct hm_journal *journal, struct disk *disk, struc
         if (!lanes[0].out && !lanes[1].out) {
             return true;
         }
-        bool beside = lanes[1].out && (!lanes[0].out || hm_random_chance(random, 500));
-        struct lane *lane = &lanes[beside];
+        bool is_background = lanes[1].out && (!lanes[0].out || hm_random_chance(random, 500));
+        struct lane *lane = &lanes[is_background];
         const struct hm_disk_op *op = &lane->batch.ops[lane->at];
         bool unsynced = op->kind == HM_DISK_WRITE && disk->ops + 1 == stop;
         if (disk->ops == stop || unsynced) {
@@ -171,7 +171,7 @@ static bool run_lanes_until(struct hm_journal *journal, struct disk *disk, struc
         assert_int_equal(disk_do(disk, op), HM_OK);
         if (++lane->at == lane->batch.count) {
             *lane = (struct lane){0};
-            if (beside) {
+            if (is_background) {
                 assert_false(hm_journal_side_done(journal, HM_OK));
             } else {
                 *durable = hm_journal_done(journal, HM_OK);
@@ -323,12 +323,12 @@ static void truncate_everywhere(uint64_t seed)
     size_t counts[3] = {0};
     write_sample(&history, &disk, seed);
     for (size_t file = 0; file < disk.count; file++) {
-        struct hm_bytes whole = disk.files[file].content;
-        for (size_t size = 0; size < whole.size; size++) {
+        struct hm_bytes intact = disk.files[file].content;
+        for (size_t size = 0; size < intact.size; size++) {
             disk.files[file].content.size = size;
             check_hurt(&history, &disk, disk.files[file].name, last_segment(&disk), counts);
         }
-        disk.files[file].content = whole;
+        disk.files[file].content = intact;
     }
     assert_true(counts[0] > 1000 && counts[1] > 1000);
     disk_fini(&disk);

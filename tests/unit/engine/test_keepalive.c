@@ -60,12 +60,12 @@ TEST(test_what_makes_no_sense_is_refused)
     struct hm_message config = {.kind = HM_MSG_host_config,
                                 .host_config = {.services = &web, .services_count = 1}};
     hm_message_encode(&bytes, &config);
-    struct hm_keepalive good = {.call = 1,
-                                .name = hm_name_of("a"),
-                                .version = {1, 2},
-                                .lease_ms = 3000,
-                                .config = hm_buf_view(&bytes)};
-    struct hm_keepalive bad[] = {good, good, good, good, good, good};
+    struct hm_keepalive valid = {.call = 1,
+                                 .name = hm_name_of("a"),
+                                 .version = {1, 2},
+                                 .lease_ms = 3000,
+                                 .config = hm_buf_view(&bytes)};
+    struct hm_keepalive bad[] = {valid, valid, valid, valid, valid, valid};
     bad[0].name = hm_name_of("a.b");
     bad[1].version.seq = 3;
     bad[2].lease_ms = 10;
@@ -73,13 +73,13 @@ TEST(test_what_makes_no_sense_is_refused)
     bad[4].config = hm_bytes_of_text("nothing");
     bad[5].version.boot = 0;
     hm_lite_leases_init(&leases, &self.id, 1, version_of, NULL);
-    assert_int_equal(say(&leases, &good), HM_NOT_LEADER); /* no lease holder candidates yet */
+    assert_int_equal(say(&leases, &valid), HM_NOT_LEADER); /* no lease holder candidates yet */
     hm_lite_leases_set_candidates(&leases, 0, &self, 1);
     /* A replayed keepalive cannot revive a client, because it lacks the lease holder's
      * challenge. */
-    assert_int_equal(say(&leases, &good), HM_REPLAYED);
+    assert_int_equal(say(&leases, &valid), HM_REPLAYED);
     assert_int_equal(leases.count, 0);
-    good.challenge = challenge_of(&leases);
+    valid.challenge = challenge_of(&leases);
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         assert_int_equal(say(&leases, &bad[i]), HM_BAD_ARGUMENT);
     }
@@ -87,39 +87,39 @@ TEST(test_what_makes_no_sense_is_refused)
     web.vhosts_count = 1;
     hm_buf_clear(&bytes);
     hm_message_encode(&bytes, &config);
-    good.config = hm_buf_view(&bytes);
-    assert_int_equal(say(&leases, &good), HM_BAD_ARGUMENT);
+    valid.config = hm_buf_view(&bytes);
+    assert_int_equal(say(&leases, &valid), HM_BAD_ARGUMENT);
     vhost.name = hm_bytes_of_text("lower.case");
     web.port = 0;
     hm_buf_clear(&bytes);
     hm_message_encode(&bytes, &config);
-    good.config = hm_buf_view(&bytes);
-    assert_int_equal(say(&leases, &good), HM_BAD_ARGUMENT);
+    valid.config = hm_buf_view(&bytes);
+    assert_int_equal(say(&leases, &valid), HM_BAD_ARGUMENT);
     web.port = 80;
     config.host_config.addresses = &everybody;
     config.host_config.addresses_count = 1;
     hm_buf_clear(&bytes);
     hm_message_encode(&bytes, &config);
-    good.config = hm_buf_view(&bytes);
-    assert_int_equal(say(&leases, &good), HM_BAD_ARGUMENT);
+    valid.config = hm_buf_view(&bytes);
+    assert_int_equal(say(&leases, &valid), HM_BAD_ARGUMENT);
     config.host_config.addresses_count = 0;
     hm_buf_clear(&bytes);
     hm_message_encode(&bytes, &config);
-    good.config = hm_buf_view(&bytes);
-    good.cluster = 99;
-    assert_int_equal(say(&leases, &good), HM_WRONG_CLUSTER);
-    good.cluster = 0;
-    assert_int_equal(say(&leases, &good), HM_OK);
-    assert_int_equal(say(&leases, &good), HM_OK); /* a repeat is accepted only if identical */
+    valid.config = hm_buf_view(&bytes);
+    valid.cluster = 99;
+    assert_int_equal(say(&leases, &valid), HM_WRONG_CLUSTER);
+    valid.cluster = 0;
+    assert_int_equal(say(&leases, &valid), HM_OK);
+    assert_int_equal(say(&leases, &valid), HM_OK); /* a repeat is accepted only if identical */
     web.port = 81;
     hm_buf_clear(&bytes);
     hm_message_encode(&bytes, &config);
-    good.config = hm_buf_view(&bytes);
-    assert_int_equal(say(&leases, &good), HM_STALE);
-    good.version.seq = 1000;
-    assert_int_equal(say(&leases, &good), HM_OK);
-    good.version.seq = 2;
-    assert_int_equal(say(&leases, &good), HM_STALE);
+    valid.config = hm_buf_view(&bytes);
+    assert_int_equal(say(&leases, &valid), HM_STALE);
+    valid.version.seq = 1000;
+    assert_int_equal(say(&leases, &valid), HM_OK);
+    valid.version.seq = 2;
+    assert_int_equal(say(&leases, &valid), HM_STALE);
     assert_int_equal(leases.count, 1);
     hm_lite_leases_fini(&leases);
     hm_buf_fini(&bytes);
@@ -225,12 +225,12 @@ static const char *served_at(const char *from, const char *advertised,
     snprintf(text, HM_ADDR_TEXT_BYTES, "no");
     while (status == HM_OK && hm_outbox_pop(&leases.outbox, &effect)) {
         struct hm_message push;
-        struct hm_message kept;
+        struct hm_message decoded;
         if (hm_message_decode_only(effect.message, HM_MSG_push, &arena, &push) == HM_OK) {
-            assert_int_equal(
-                hm_message_decode_only(push.push.state.config, HM_MSG_host_config, &arena, &kept),
-                HM_OK);
-            hm_addr_format_ip(&kept.host_config.addresses[0].addr, text);
+            assert_int_equal(hm_message_decode_only(push.push.state.config, HM_MSG_host_config,
+                                                    &arena, &decoded),
+                             HM_OK);
+            hm_addr_format_ip(&decoded.host_config.addresses[0].addr, text);
         }
     }
     hm_arena_fini(&arena);

@@ -506,7 +506,7 @@ static void assert_calm(const struct world *world)
         if (alive) { /* the client's view may lag while replies are lost */
             struct hm_id id = net_peer(holder).id;
             assert_true(hm_id_equal(&record.lease_holder, &id));
-            assert_true(world->net.loss_permille || (lite->lease.kept && lite->lease.committed));
+            assert_true(world->net.loss_permille || (lite->lease.is_held && lite->lease.committed));
         }
     }
 }
@@ -569,10 +569,10 @@ TEST(test_a_lease_holder_that_returns_takes_nothing)
         struct world *world = found(seed, 0);
         run_for(world, 5000);
         size_t paused = seed % HOLDERS;
-        struct holder kept = world->holders[paused];
+        struct holder saved_holder = world->holders[paused];
         world->holders[paused].dead = true; /* paused: neither receives nor sends */
         run_for(world, 4 * LEASE_MS);
-        world->holders[paused] = kept; /* resumes with leases that have expired */
+        world->holders[paused] = saved_holder; /* resumes with leases that have expired */
         size_t before = world->outages;
         run_for(world, 4000);
         assert_calm(world);

@@ -42,7 +42,7 @@ TEST(test_servers_may_be_resolved_later)
     hm_buf_fini(&payload);
 }
 
-static enum lite_news hear_kept(struct lite_lease *lease, hm_ms now, const char *reason)
+static enum lite_news receive_lease_grant(struct lite_lease *lease, hm_ms now, const char *reason)
 {
     struct hm_buf payload = {0};
     hm_buf_append(&payload, (const uint8_t[17]){0}, 17);
@@ -68,7 +68,7 @@ TEST(test_a_refused_withdrawal_is_no_success)
     lite_lease_set_joins(&lease, &addr, 1);
     lite_lease_start(&lease, 1000);
     assert_true(lite_lease_tick(&lease, 1000, &payload, &news));
-    assert_int_equal(hear_kept(&lease, 1000, ""), LITE_COMMITTED);
+    assert_int_equal(receive_lease_grant(&lease, 1000, ""), LITE_COMMITTED);
     lite_lease_withdraw(&lease, 1100);
     assert_true(lite_lease_tick(&lease, 1100, &payload, &news));
     hm_buf_set(&payload, (struct hm_bytes){(const uint8_t[17]){0}, 17});
@@ -86,8 +86,8 @@ TEST(test_a_replayed_reply_does_not_postpone_the_next_keepalive)
     lite_lease_set_joins(&lease, &addr, 1);
     lite_lease_start(&lease, 1000);
     assert_true(lite_lease_tick(&lease, 1000, &payload, &news));
-    assert_int_equal(hear_kept(&lease, 1000, ""), LITE_COMMITTED);
-    assert_int_equal(hear_kept(&lease, 1000 + INTERVAL_MS - 1, ""), LITE_NOTHING);
+    assert_int_equal(receive_lease_grant(&lease, 1000, ""), LITE_COMMITTED);
+    assert_int_equal(receive_lease_grant(&lease, 1000 + INTERVAL_MS - 1, ""), LITE_NOTHING);
     assert_int_equal(lite_lease_deadline(&lease), 1000 + INTERVAL_MS);
 }
 
@@ -100,12 +100,15 @@ TEST(test_a_refused_virtual_host_is_reported_once)
     lite_lease_set_joins(&lease, &addr, 1);
     lite_lease_start(&lease, 1000);
     assert_true(lite_lease_tick(&lease, 1000, &payload, &news));
-    assert_int_equal(hear_kept(&lease, 1000, ""), LITE_COMMITTED);
-    assert_int_equal(hear_kept(&lease, 1000, "a.test belongs to service web"), LITE_LIMITED);
+    assert_int_equal(receive_lease_grant(&lease, 1000, ""), LITE_COMMITTED);
+    assert_int_equal(receive_lease_grant(&lease, 1000, "a.test belongs to service web"),
+                     LITE_LIMITED);
     assert_string_equal(lease.reason, "a.test belongs to service web");
-    assert_int_equal(hear_kept(&lease, 1000, ""), LITE_NOTHING);
-    assert_int_equal(hear_kept(&lease, 1000, "a.test belongs to service web"), LITE_NOTHING);
-    assert_int_equal(hear_kept(&lease, 1000, "a.test belongs to service api"), LITE_LIMITED);
+    assert_int_equal(receive_lease_grant(&lease, 1000, ""), LITE_NOTHING);
+    assert_int_equal(receive_lease_grant(&lease, 1000, "a.test belongs to service web"),
+                     LITE_NOTHING);
+    assert_int_equal(receive_lease_grant(&lease, 1000, "a.test belongs to service api"),
+                     LITE_LIMITED);
     hm_buf_fini(&payload);
 }
 
@@ -123,7 +126,7 @@ TEST(test_members_that_never_answer_cost_no_lease)
     for (hm_ms now = 1000; now < 3600000; now = lite_lease_deadline(&lease)) {
         if (lite_lease_tick(&lease, now, &payload, &news) &&
             hm_addr_equal(&lease.current, &addrs[2])) {
-            lost += hear_kept(&lease, now, "") == LITE_COMMITTED;
+            lost += receive_lease_grant(&lease, now, "") == LITE_COMMITTED;
             assert_true(answered == 0 || now < answered + 3 * INTERVAL_MS);
             answered = now;
         }
@@ -236,8 +239,8 @@ TEST(test_a_second_process_of_a_lite_client_is_refused)
         start_run(&device, 1, 20);
         run_device(&device, 10, served == 0 ? RUNS : 0);
         run_device(&device, 10 * INTERVAL_MS, RUNS);
-        assert_true(device.runs[served].kept);
-        assert_false(refused->kept);
+        assert_true(device.runs[served].is_held);
+        assert_false(refused->is_held);
         assert_int_equal(device.news[1 - served], LITE_REFUSED);
         assert_non_null(strstr(refused->reason, "different --name"));
         /* That would end the other's lease. */
@@ -248,9 +251,9 @@ TEST(test_a_second_process_of_a_lite_client_is_refused)
         device.dead[2] = false;
         start_run(&device, 2, 5);
         run_device(&device, 10, RUNS);
-        assert_true(device.runs[2].kept);
+        assert_true(device.runs[2].is_held);
         run_device(&device, 10 * INTERVAL_MS, RUNS);
-        assert_true(device.runs[2].kept && device.news[2] != LITE_REFUSED);
+        assert_true(device.runs[2].is_held && device.news[2] != LITE_REFUSED);
         hm_lite_leases_fini(&device.leases);
         hm_buf_fini(&device.config);
     }
@@ -270,9 +273,9 @@ TEST(test_another_cluster_keeps_a_lite_client_after_its_lease)
             start_run(&device, 0, 10);
         }
         run_device(&device, 2 * INTERVAL_MS, RUNS);
-        assert_int_equal(device.runs[0].kept, cluster == 1);
+        assert_int_equal(device.runs[0].is_held, cluster == 1);
         run_device(&device, 10 * INTERVAL_MS, RUNS);
-        assert_true(device.runs[0].kept);
+        assert_true(device.runs[0].is_held);
         hm_lite_leases_fini(&device.leases);
     }
     hm_buf_fini(&device.config);
@@ -303,10 +306,10 @@ TEST(test_no_other_node_takes_a_lease)
     run_device(&device, INTERVAL_MS + 10, RUNS);
     assert_int_equal(device.leases.entries[0].lease->lite.addr.ip[3], 10);
     run_device(&device, 13 * INTERVAL_MS, RUNS);
-    assert_true(device.runs[0].kept && !device.runs[1].kept);
+    assert_true(device.runs[0].is_held && !device.runs[1].is_held);
     device.dead[0] = true;
     run_device(&device, 7 * INTERVAL_MS, RUNS);
-    assert_true(device.runs[1].kept);
+    assert_true(device.runs[1].is_held);
     /* The lease cannot be taken through a different member either. */
     struct hm_peer other = net_peer(1);
     struct hm_peer thief = {net_peer(20).id, {4, {127, 0, 0, 7}, 1}};
@@ -338,7 +341,7 @@ TEST(test_another_address_is_reported_at_once)
     lite_lease_set_joins(&lease, addrs, 2);
     lite_lease_start(&lease, now);
     assert_true(lite_lease_tick(&lease, now, &payload, &news));
-    assert_int_equal(hear_kept(&lease, 1000, ""), LITE_COMMITTED);
+    assert_int_equal(receive_lease_grant(&lease, 1000, ""), LITE_COMMITTED);
     assert_int_equal(lite_lease_deadline(&lease), now + INTERVAL_MS);
     lite_lease_moved(&lease, now + 1);
     assert_int_equal(lite_lease_deadline(&lease), now + 1);

@@ -47,24 +47,24 @@ static size_t number_of(const struct world *world, const struct hm_id *id)
  * sides are complete. */
 static bool check(const struct world *world)
 {
-    bool whole = true;
+    bool is_complete = true;
     for (uint32_t side = 0; side < 2 * RINGS; side++) {
         uint32_t expected[HM_RINGS_DEPTH];
         struct hm_peer known[HM_RINGS_DEPTH];
-        size_t all = hm_rings_beside(&world->rings, side / 2, &world->all[SELF].id, side % 2 == 0,
-                                     expected, HM_RINGS_DEPTH);
-        size_t count = hm_partial_view_beside(&world->slice, side / 2, side % 2 == 0, known);
+        size_t all = hm_rings_neighbors(&world->rings, side / 2, &world->all[SELF].id,
+                                        side % 2 == 0, expected, HM_RINGS_DEPTH);
+        size_t count = hm_partial_view_neighbors(&world->slice, side / 2, side % 2 == 0, known);
         assert_true(count <= all);
-        whole = whole && count == all;
+        is_complete = is_complete && count == all;
         for (size_t i = 0; i < count; i++) {
             assert_int_equal(number_of(world, &known[i].id), expected[i]);
             assert_true(hm_addr_equal(&known[i].addr, &world->all[expected[i]].addr));
             assert_true(hm_partial_view_holds(&world->slice, &known[i].id));
         }
     }
-    assert_int_equal(hm_partial_view_is_whole(&world->slice), whole);
+    assert_int_equal(hm_partial_view_is_complete(&world->slice), is_complete);
     assert_true(world->slice.count <= 2 * RINGS * HM_RINGS_DEPTH);
-    return whole;
+    return is_complete;
 }
 
 static struct world *found(uint64_t seed, size_t present)
@@ -117,8 +117,8 @@ static void answer(struct world *world, const struct hm_peer *neighbour,
                    const struct hm_neighbors_query *query)
 {
     uint32_t beyond[HM_RINGS_DEPTH];
-    size_t count = hm_rings_beside(&world->rings, query->ring, &neighbour->id, query->forward,
-                                   beyond, HM_RINGS_DEPTH);
+    size_t count = hm_rings_neighbors(&world->rings, query->ring, &neighbour->id, query->forward,
+                                      beyond, HM_RINGS_DEPTH);
     assert_int_equal(query->position, world->position);
     for (size_t i = 0; i < count; i++) {
         world->members[i].id = world->all[beyond[i]].id;
@@ -186,8 +186,8 @@ TEST(test_events_repair_it)
         /* In small clusters the rings wrap round to oneself. */
         struct world *world = found(seed, seed % 2 ? 1 : MEMBERS / 2);
         for (size_t round = 0; round < 400; round++) {
-            uint32_t most = seed % 2 && round < 200 ? 6 : MEMBERS;
-            change(world, 1 + (uint32_t)hm_random_below(&world->random, most - 1));
+            uint32_t max_members = seed % 2 && round < 200 ? 6 : MEMBERS;
+            change(world, 1 + (uint32_t)hm_random_below(&world->random, max_members - 1));
             check(world);
             if (hm_random_chance(&world->random, 500)) {
                 mend(world);
@@ -201,7 +201,7 @@ TEST(test_unresponsive_neighbours_are_given_up)
 {
     struct world *world = found(8, MEMBERS);
     struct hm_peer first[HM_RINGS_DEPTH];
-    hm_partial_view_beside(&world->slice, 0, true, first);
+    hm_partial_view_neighbors(&world->slice, 0, true, first);
     world->silent = true;
     change(world, (uint32_t)number_of(world, &first[0].id));
     for (size_t i = 0; world->lost == 0; i++) {
@@ -218,11 +218,11 @@ TEST(test_answers_from_the_future_wait)
 {
     struct world *world = found(9, MEMBERS / 2);
     struct hm_peer ahead[HM_RINGS_DEPTH];
-    hm_partial_view_beside(&world->slice, 1, true, ahead);
+    hm_partial_view_neighbors(&world->slice, 1, true, ahead);
     world->silent = true;
     change(world, (uint32_t)number_of(world, &ahead[0].id));
     uint32_t beyond[HM_RINGS_DEPTH];
-    hm_rings_beside(&world->rings, 1, &ahead[1].id, true, beyond, HM_RINGS_DEPTH);
+    hm_rings_neighbors(&world->rings, 1, &ahead[1].id, true, beyond, HM_RINGS_DEPTH);
     /* The next member on the ring leaves. The replying neighbor already knows this and this node
      * does not, so the reply lists the member after it. */
     struct hm_member member = {.id = world->all[beyond[1]].id, .addr = world->all[beyond[1]].addr};
@@ -238,7 +238,7 @@ TEST(test_answers_from_the_future_wait)
     change(world, beyond[0]);
     struct hm_peer now[HM_RINGS_DEPTH];
     check(world);
-    assert_int_equal(hm_partial_view_beside(&world->slice, 1, true, now), 2);
+    assert_int_equal(hm_partial_view_neighbors(&world->slice, 1, true, now), 2);
     /* A reply that is outdated, or comes from the wrong peer, is ignored. */
     hm_partial_view_leave(&world->slice, world->now, &member.id);
     reply.neighbors_reply.position = world->position - 1;

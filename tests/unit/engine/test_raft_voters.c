@@ -173,9 +173,9 @@ TEST(test_what_changes_refuse)
 {
     struct hm_voter voters[HM_RAFT_VOTERS_MAX] = {voter(0, true)};
     uint32_t count = 1;
-    struct hm_peer nobody = {{{0}}, {0}};
+    struct hm_peer empty_peer = {{{0}}, {0}};
     struct hm_peer first_member = {.id = voters[0].id};
-    assert_int_equal(raft_voters_add(voters, &count, &nobody), HM_BAD_ARGUMENT);
+    assert_int_equal(raft_voters_add(voters, &count, &empty_peer), HM_BAD_ARGUMENT);
     assert_int_equal(raft_voters_add(voters, &count, &first_member), HM_EXISTS);
     assert_int_equal(raft_voters_promote(voters, &count, &first_member), HM_EXISTS);
     assert_int_equal(raft_voters_remove(voters, &count, &first_member), HM_BAD_ARGUMENT);

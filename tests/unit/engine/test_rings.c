@@ -72,21 +72,21 @@ static size_t naive(const struct world *world, size_t of, bool back, bool out[ME
 static void check_side(const struct hm_rings *rings, struct world *world, uint32_t ring, size_t of,
                        bool forward)
 {
-    uint32_t beside[3];
-    size_t count = hm_rings_beside(rings, ring, &world->all[of], forward, beside, 2);
+    uint32_t neighbors[3];
+    size_t count = hm_rings_neighbors(rings, ring, &world->all[of], forward, neighbors, 2);
     size_t first = naive_next(world, ring, of, !forward);
     if (first == MEMBERS) {
         assert_int_equal(count, 0);
         return;
     }
-    assert_int_equal(beside[0], first);
+    assert_int_equal(neighbors[0], first);
     bool was = world->present[of];
     world->present[of] = true; /* a full turn would reach it */
     size_t second = naive_next(world, ring, first, !forward);
     world->present[of] = was;
     assert_int_equal(count, second == of ? 1 : 2);
     if (count == 2) {
-        assert_int_equal(beside[1], second);
+        assert_int_equal(neighbors[1], second);
     }
 }
 
@@ -194,8 +194,8 @@ TEST(test_successors_connect_everyone)
     for (size_t head = 0; head < tail; head++) {
         for (uint32_t ring = 0; ring < 2; ring++) {
             uint32_t next;
-            assert_int_equal(hm_rings_beside(&rings, ring, &world.all[queue[head]], true, &next, 1),
-                             1);
+            assert_int_equal(
+                hm_rings_neighbors(&rings, ring, &world.all[queue[head]], true, &next, 1), 1);
             if (!reached[next]) {
                 reached[next] = true;
                 queue[tail++] = next;

@@ -170,9 +170,9 @@ static void deliver(struct world *world)
 /* Checks that the incrementally maintained deadline equals a full recomputation. */
 static void check_deadline(struct hm_swim *swim)
 {
-    hm_ms kept = hm_swim_deadline(swim);
+    hm_ms cached_deadline = hm_swim_deadline(swim);
     hm_swim_plan(swim);
-    assert_true(hm_swim_deadline(swim) == kept);
+    assert_true(hm_swim_deadline(swim) == cached_deadline);
 }
 
 static void run(struct world *world, hm_ms duration)

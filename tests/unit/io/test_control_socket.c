@@ -401,9 +401,9 @@ TEST(test_the_peer_is_who_serves)
     pid_t pid = fork();
     if (pid == 0) {
         uv_loop_t loop;
-        bool good = uv_loop_init(&loop) == 0 && hm_control_adopt(&loop, fd, &events) &&
-                    write(ends[1], "", 1) == 1;
-        _exit(good && pause());
+        bool ok = uv_loop_init(&loop) == 0 && hm_control_adopt(&loop, fd, &events) &&
+                  write(ends[1], "", 1) == 1;
+        _exit(ok && pause());
     }
     assert_int_equal(read(ends[0], &byte, 1), 1);
     assert_int_equal(hm_control_connect(path, &client, &error), HM_OK);

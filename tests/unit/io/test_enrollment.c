@@ -195,11 +195,11 @@ TEST(test_unauthenticated_peers_get_no_reply)
     struct world world;
     uint8_t frame[HM_ENROLL_FRAME_BYTES];
     const struct hm_key other = {{9}};
-    struct hm_token unknown_peer = token_of(&other, 1);
+    struct hm_token foreign_token = token_of(&other, 1);
     struct hm_token old = token_of(&key, 2);
     struct hm_token valid = token_of(&key, 3);
     world_init(&world);
-    make_question(&unknown_peer, &unknown_peer, 1, frame); /* of another cluster */
+    make_question(&foreign_token, &foreign_token, 1, frame); /* of another cluster */
     send_frame(&world, frame, sizeof frame);
     make_question(&old, &valid, 1, frame); /* the sender knows only the token's public key */
     send_frame(&world, frame, sizeof frame);

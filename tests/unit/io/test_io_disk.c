@@ -544,10 +544,10 @@ TEST(test_what_is_read_is_durable)
     }
     snprintf(path, sizeof path, "%s/%s", world.directory, files[0].name);
     assert_int_equal(truncate(path, 3), 0);
-    uint8_t whole[35];
-    assert_int_equal(
-        files[0].source->read(files[0].source->context, files[0].name, whole, sizeof whole, &error),
-        HM_IO);
+    uint8_t content[35];
+    assert_int_equal(files[0].source->read(files[0].source->context, files[0].name, content,
+                                           sizeof content, &error),
+                     HM_IO);
     hm_put_u8(&error, 0);
     assert_non_null(strstr((char *)error.data, files[0].name));
     assert_non_null(strstr((char *)error.data, world.directory));

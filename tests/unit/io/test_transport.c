@@ -458,7 +458,7 @@ TEST(test_shared_and_broken_datagrams)
     world_init(&world);
     start(&world, &world.a, &ours, NULL);
     const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
-    int fd = unknown_peer(&world.a.addr, SOCK_DGRAM);
+    int fd = connect_plain_socket(&world.a.addr, SOCK_DGRAM);
     hm_sealer_init(&sealer, &ours, 4);
     hm_seal_shared(&sealer, 0, hm_bytes_of_text("once"), &frame);
     put(fd, hm_buf_view(&frame));

@@ -12,17 +12,17 @@ TEST(test_unauthenticated_peers_on_streams)
     start(&world, &world.a, &ours, &limits);
     const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
     /* A peer that uses a different protocol. */
-    int http = unknown_peer(&world.a.addr, SOCK_STREAM);
+    int http = connect_plain_socket(&world.a.addr, SOCK_STREAM);
     put(http, hm_bytes_of_text("GET / HTTP/1.1\r\nHost: x\r\n\r\n"));
     UNTIL(&world, counters->malformed == 1);
     /* A peer that sends nothing. */
-    int mute = unknown_peer(&world.a.addr, SOCK_STREAM);
+    int mute = connect_plain_socket(&world.a.addr, SOCK_STREAM);
     UNTIL(&world, counters->unsealed == 1);
     UNTIL(&world, is_closed(mute));
     /* Peers that know the key's id but not the key. One claims a long frame, and one sends a
      * frame that fails to decrypt. */
-    int liar = unknown_peer(&world.a.addr, SOCK_STREAM);
-    int thief = unknown_peer(&world.a.addr, SOCK_STREAM);
+    int liar = connect_plain_socket(&world.a.addr, SOCK_STREAM);
+    int thief = connect_plain_socket(&world.a.addr, SOCK_STREAM);
     hm_preamble_make(&ours, 0, random, preamble);
     put(liar, (struct hm_bytes){preamble, sizeof preamble});
     put(thief, (struct hm_bytes){preamble, sizeof preamble});
@@ -56,7 +56,7 @@ TEST(test_unproved_streams_are_limited)
     start(&world, &world.a, &ours, &limits);
     start(&world, &world.b, &ours, NULL);
     for (size_t i = 0; i < 5; i++) {
-        fds[i] = unknown_peer(&world.a.addr, SOCK_STREAM);
+        fds[i] = connect_plain_socket(&world.a.addr, SOCK_STREAM);
     }
     UNTIL(&world, hm_transport_counters(world.a.transport)->turned_away == 3);
     for (size_t i = 0; i < 5; i++) {
@@ -86,12 +86,12 @@ TEST(test_unauthenticated_peers_do_not_keep_members_out)
     start(&world, &world.a, &ours, &limits);
     start(&world, &world.b, &ours, NULL);
     const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
-    int greeted = unknown_peer(&world.a.addr, SOCK_STREAM);
+    int greeted = connect_plain_socket(&world.a.addr, SOCK_STREAM);
     hm_preamble_make(&ours, 0, random, preamble);
     put(greeted, (struct hm_bytes){preamble, sizeof preamble});
     UNTIL(&world, recv(greeted, answer, sizeof answer, MSG_DONTWAIT) == (ssize_t)sizeof answer);
-    int first = unknown_peer(&world.a.addr, SOCK_STREAM);
-    int second = unknown_peer(&world.a.addr, SOCK_STREAM);
+    int first = connect_plain_socket(&world.a.addr, SOCK_STREAM);
+    int second = connect_plain_socket(&world.a.addr, SOCK_STREAM);
     UNTIL(&world, counters->turned_away == 1);
     UNTIL(&world, is_closed(first));
     send_text(&world.b, &world.a.addr, true, "hello");
@@ -158,7 +158,7 @@ static int other_cluster(struct world *world, const struct hm_key *key)
     uint8_t answer[HM_PREAMBLE_BYTES];
     struct hm_stream_seal seal;
     struct hm_buf frame = {0};
-    int fd = unknown_peer(&world->a.addr, SOCK_STREAM);
+    int fd = connect_plain_socket(&world->a.addr, SOCK_STREAM);
     hm_preamble_make(key, 0, random, ours_sent);
     put(fd, (struct hm_bytes){ours_sent, sizeof ours_sent});
     UNTIL(world, recv(fd, answer, sizeof answer, MSG_DONTWAIT) == (ssize_t)sizeof answer);
@@ -272,7 +272,7 @@ TEST(test_out_of_descriptors)
     struct rlimit before;
     world_start(&world, NULL);
     assert_int_equal(getrlimit(RLIMIT_NOFILE, &before), 0);
-    int fd = unknown_peer(&world.a.addr, SOCK_STREAM);
+    int fd = connect_plain_socket(&world.a.addr, SOCK_STREAM);
     struct rlimit tight = {(rlim_t)fd + 1, before.rlim_max};
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &tight), 0);
     size_t turns = 0;
@@ -333,7 +333,7 @@ TEST(test_few_descriptors)
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
     const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
     for (size_t i = 0; i < 40; i++) {
-        fds[i] = unknown_peer(&world.a.addr, SOCK_STREAM);
+        fds[i] = connect_plain_socket(&world.a.addr, SOCK_STREAM);
     }
     UNTIL(&world, counters->turned_away == 20);
     for (size_t i = 0; i < 40; i++) {

@@ -54,7 +54,7 @@ static void intercept(struct end *end, struct hm_buf *out)
 
 static void inject(const struct end *to, const struct hm_buf *frame)
 {
-    int fd = unknown_peer(&to->addr, SOCK_DGRAM);
+    int fd = connect_plain_socket(&to->addr, SOCK_DGRAM);
     put(fd, hm_buf_view(frame));
     close(fd);
 }

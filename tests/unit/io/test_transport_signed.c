@@ -79,7 +79,7 @@ static void dial(struct world *world, struct call *call)
 {
     hm_preamble_make(&ours, 0, (uint8_t[HM_PREAMBLE_RANDOM_BYTES]){1}, call->preamble);
     hm_preamble_mark(&ours, call->preamble);
-    call->fd = unknown_peer(&world->b.addr, SOCK_STREAM);
+    call->fd = connect_plain_socket(&world->b.addr, SOCK_STREAM);
     put(call->fd, (struct hm_bytes){call->preamble, sizeof call->preamble});
 }
 
@@ -262,7 +262,7 @@ TEST(test_a_relayed_handshake_cannot_continue)
         struct call call;
         uint8_t frame[HM_STREAM_CLUSTER_BYTES + HM_HELLO_BYTES + HM_STREAM_FRAME_EXTRA];
         int fd = lure(&world, call.preamble);
-        call.fd = unknown_peer(&world.b.addr, SOCK_STREAM);
+        call.fd = connect_plain_socket(&world.b.addr, SOCK_STREAM);
         put(call.fd, (struct hm_bytes){call.preamble, sizeof call.preamble});
         read_greeting(&world, &call);
         put(fd, (struct hm_bytes){call.greeting, sizeof call.greeting});
@@ -292,7 +292,7 @@ TEST(test_a_node_that_strips_the_mark_gets_no_signer)
     int fd = lure(&world, marked);
     hm_preamble_make(&ours, 0, marked + HM_PREAMBLE_BYTES - HM_PREAMBLE_RANDOM_BYTES,
                      call.preamble);
-    call.fd = unknown_peer(&world.b.addr, SOCK_STREAM);
+    call.fd = connect_plain_socket(&world.b.addr, SOCK_STREAM);
     put(call.fd, (struct hm_bytes){call.preamble, sizeof call.preamble});
     take(&world, call.fd, call.greeting, HM_GREETING_BYTES);
     assert_int_equal(hm_greeting_read(&ours, call.preamble, call.greeting, &peer, &call.first),

@@ -205,7 +205,7 @@ static inline bool last_is(const struct end *end, const char *text)
 }
 
 /* Returns a blocking socket of an unauthenticated peer, connected to an endpoint. */
-static inline int unknown_peer(const struct hm_addr *to, int type)
+static inline int connect_plain_socket(const struct hm_addr *to, int type)
 {
     struct sockaddr_storage name;
     int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0);

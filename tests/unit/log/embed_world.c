@@ -27,10 +27,10 @@ static bool is_append(struct hm_bytes frame)
     struct hm_arena arena = {0};
     struct hm_message message;
     struct hm_reader in = hm_reader_of(frame);
-    bool good = hm_message_decode(&in, &arena, &message) == HM_OK &&
-                hm_message_decode(&in, &arena, &message) == HM_OK;
+    bool ok = hm_message_decode(&in, &arena, &message) == HM_OK &&
+              hm_message_decode(&in, &arena, &message) == HM_OK;
     hm_arena_fini(&arena);
-    return good && message.kind == HM_MSG_append;
+    return ok && message.kind == HM_MSG_append;
 }
 
 static enum hm_status net_send(void *context, const char *address, const void *frame, size_t size)

@@ -14,8 +14,8 @@
 
 struct list {
     char text[256];
-    bool odd_refused; /* rejects requests of odd size */
-    char kept[256];   /* the unwritten rest of an incremental snapshot */
+    bool odd_refused;    /* rejects requests of odd size */
+    char unwritten[256]; /* the unwritten rest of an incremental snapshot */
 };
 
 static inline void list_apply(void *context, const struct hm_log_entry *entry,
@@ -54,15 +54,15 @@ static inline void list_snapshot_begin(void *context, struct hm_buf *out)
 {
     struct list *list = context;
     (void)out;
-    memcpy(list->kept, list->text, sizeof list->kept);
+    memcpy(list->unwritten, list->text, sizeof list->unwritten);
 }
 
 static inline bool list_snapshot_more(void *context, struct hm_buf *out)
 {
     struct list *list = context;
-    hm_buf_append(out, list->kept, 1);
-    memmove(list->kept, list->kept + 1, sizeof list->kept - 1);
-    return list->kept[0] != 0;
+    hm_buf_append(out, list->unwritten, 1);
+    memmove(list->unwritten, list->unwritten + 1, sizeof list->unwritten - 1);
+    return list->unwritten[0] != 0;
 }
 
 static const struct hm_machine slow_machine = {.ends_sessions = true,

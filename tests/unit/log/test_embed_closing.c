@@ -307,7 +307,7 @@ TEST(test_the_descriptor_is_enough)
 }
 
 /* Only the forgotten log is removed from the directory. */
-TEST(test_what_is_forgotten_is_not_kept)
+TEST(test_forgotten_state_is_not_retained)
 {
     struct host host = {0};
     char error[256];

@@ -221,18 +221,18 @@ static struct hm_outcome append(struct hm_replica *replica, uint64_t time_ms, st
     return out;
 }
 
-static void assert_kept(const struct hm_replica *replica, uint64_t index, const char *text)
+static void assert_retained(const struct hm_replica *replica, uint64_t index, const char *text)
 {
     struct hm_log_item item;
-    assert_true(hm_retained_find(&replica->kept, index, &item));
+    assert_true(hm_retained_find(&replica->retained, index, &item));
     assert_int_equal(item.index, index);
     assert_true(hm_bytes_equal(item.data, hm_bytes_of_text(text)));
 }
 
-static void assert_not_kept(const struct hm_replica *replica, uint64_t index)
+static void assert_not_retained(const struct hm_replica *replica, uint64_t index)
 {
     struct hm_log_item item;
-    assert_false(hm_retained_find(&replica->kept, index, &item));
+    assert_false(hm_retained_find(&replica->retained, index, &item));
 }
 
 TEST(test_a_list_keeps_its_newest_and_brings_them_in_a_snapshot)
@@ -242,29 +242,29 @@ TEST(test_a_list_keeps_its_newest_and_brings_them_in_a_snapshot)
     struct hm_buf snapshot = {0};
     hm_replica_init(&replica, &hm_list_machine, NULL);
     hm_replica_init(&copy, &hm_list_machine, NULL);
-    hm_retained_limit(&replica.kept, (struct hm_keep){3, 100});
+    hm_retained_limit(&replica.retained, (struct hm_keep){3, 100});
     const char *const texts[] = {"one", "two", "three", "four", "five"};
     for (size_t i = 0; i < 5; i++) {
         assert_int_equal(append(&replica, 1000, (struct hm_id){{0}}, 0, texts[i]).index, i + 1);
     }
-    assert_not_kept(&replica, 2);
-    assert_not_kept(&replica, 6);
-    assert_kept(&replica, 3, "three");
+    assert_not_retained(&replica, 2);
+    assert_not_retained(&replica, 6);
+    assert_retained(&replica, 3, "three");
     hm_replica_snapshot(&replica, true, &snapshot);
     assert_int_equal(hm_replica_install(&copy, hm_buf_view(&snapshot)), HM_OK);
-    assert_kept(&copy, 3, "three");
-    assert_kept(&copy, 5, "five");
+    assert_retained(&copy, 3, "three");
+    assert_retained(&copy, 5, "five");
     assert_int_equal(append(&copy, 1000, (struct hm_id){{0}}, 0, "six").index, 6);
-    assert_not_kept(&copy, 3);
+    assert_not_retained(&copy, 3);
     /* The byte limit also applies, but the newest entry is retained regardless of its size. */
-    hm_retained_limit(&copy.kept, (struct hm_keep){3, 7});
-    assert_not_kept(&copy, 4);
-    hm_retained_limit(&copy.kept, (struct hm_keep){3, 1});
-    assert_kept(&copy, 6, "six");
-    assert_int_equal(hm_retained_count(&copy.kept), 1);
+    hm_retained_limit(&copy.retained, (struct hm_keep){3, 7});
+    assert_not_retained(&copy, 4);
+    hm_retained_limit(&copy.retained, (struct hm_keep){3, 1});
+    assert_retained(&copy, 6, "six");
+    assert_int_equal(hm_retained_count(&copy.retained), 1);
     snapshot.size--;
     assert_int_equal(hm_replica_install(&copy, hm_buf_view(&snapshot)), HM_BAD_BYTES);
-    assert_kept(&copy, 6, "six");
+    assert_retained(&copy, 6, "six");
     hm_buf_fini(&snapshot);
     hm_replica_fini(&replica);
     hm_replica_fini(&copy);
@@ -275,7 +275,7 @@ TEST(test_a_retry_out_of_order_learns_its_index)
     struct hm_replica replica;
     struct hm_id session = session_of(1000000, 1);
     hm_replica_init(&replica, &hm_list_machine, NULL);
-    hm_retained_limit(&replica.kept, (struct hm_keep){2, 100});
+    hm_retained_limit(&replica.retained, (struct hm_keep){2, 100});
     for (uint64_t seq = 1; seq <= 3; seq++) {
         assert_int_equal(append(&replica, 1000000, session, seq, "x").index, seq);
     }
@@ -457,7 +457,7 @@ static void assert_keeps(struct process *process, uint64_t first, uint64_t last)
     assert_int_equal(replica->index, last);
     for (uint64_t i = first; i <= last; i++) {
         snprintf(text, sizeof text, "entry %llu", (unsigned long long)i);
-        assert_true(hm_retained_find(&replica->kept, i, &item));
+        assert_true(hm_retained_find(&replica->retained, i, &item));
         assert_int_equal(item.index, i);
         assert_true(hm_bytes_equal(item.data, hm_bytes_of_text(text)));
     }

@@ -15,7 +15,7 @@
 /* Entry i has Raft index 2 * i. Entries below `base` are no longer in Raft's log. */
 struct model {
     struct hm_random random;
-    struct hm_retained_entries kept;
+    struct hm_retained_entries retained;
     struct hm_log_item items[ENTRIES_MAX + 1]; /* by index; data is owned */
     uint64_t last;
     uint64_t base;
@@ -53,7 +53,7 @@ static void add(struct model *model)
                                  .seq = hm_random_below(&model->random, 20),
                                  .data = hm_bytes_copy((struct hm_bytes){data, size})};
     item->session.bytes[5] = (uint8_t)hm_random_below(&model->random, SESSIONS);
-    hm_retained_add(&model->kept,
+    hm_retained_add(&model->retained,
                     &(struct hm_log_entry){.index = item->index,
                                            .time_ms = item->time_ms,
                                            .session = item->session,
@@ -66,7 +66,7 @@ static void pack(struct model *model)
 {
     uint64_t index =
         model->base + hm_random_below(&model->random, 2 * model->last + 2 - model->base);
-    hm_retained_pack(&model->kept, index);
+    hm_retained_pack(&model->retained, index);
     model->base = index;
 }
 
@@ -74,9 +74,9 @@ static uint64_t oldest_of(const struct model *model)
 {
     uint64_t index = model->last + 1;
     uint64_t bytes = 0;
-    while (index > 1 && model->last + 1 - index < model->kept.keep.entries) {
+    while (index > 1 && model->last + 1 - index < model->retained.keep.entries) {
         bytes += model->items[index - 1].data.size;
-        if (bytes > model->kept.keep.bytes && index <= model->last) {
+        if (bytes > model->retained.keep.bytes && index <= model->last) {
             break;
         }
         index--;
@@ -84,15 +84,15 @@ static uint64_t oldest_of(const struct model *model)
     return index;
 }
 
-static void assert_kept(const struct model *model, uint64_t oldest)
+static void assert_retained(const struct model *model, uint64_t oldest)
 {
     struct hm_log_item item;
-    assert_int_equal(hm_retained_count(&model->kept), model->last + 1 - oldest);
-    assert_false(hm_retained_find(&model->kept, oldest - 1, &item));
-    assert_false(hm_retained_find(&model->kept, model->last + 1, &item));
+    assert_int_equal(hm_retained_count(&model->retained), model->last + 1 - oldest);
+    assert_false(hm_retained_find(&model->retained, oldest - 1, &item));
+    assert_false(hm_retained_find(&model->retained, model->last + 1, &item));
     for (uint64_t index = oldest; index <= model->last; index++) {
         const struct hm_log_item *expected = &model->items[index];
-        assert_true(hm_retained_find(&model->kept, index, &item));
+        assert_true(hm_retained_find(&model->retained, index, &item));
         assert_int_equal(item.index, index);
         assert_int_equal(item.time_ms, expected->time_ms);
         assert_int_equal(item.seq, expected->seq);
@@ -112,7 +112,7 @@ static void assert_written(const struct model *model, uint64_t oldest)
                                         hm_id_equal(&model->items[index].session, &session))) {
                 index--;
             }
-            assert_int_equal(hm_retained_written(&model->kept, &session, seq),
+            assert_int_equal(hm_retained_written(&model->retained, &session, seq),
                              index >= oldest ? index : 0);
         }
     }
@@ -120,7 +120,7 @@ static void assert_written(const struct model *model, uint64_t oldest)
 
 static void free_model(struct model *model)
 {
-    hm_retained_entries_fini(&model->kept);
+    hm_retained_entries_fini(&model->retained);
     for (uint64_t i = 1; i <= model->last; i++) {
         hm_bytes_free(model->items[i].data);
     }
@@ -132,9 +132,9 @@ static void run(uint64_t seed, bool has_log)
 {
     struct model *model = hm_alloc(1, sizeof *model);
     hm_random_init(&model->random, seed);
-    model->kept.body = has_log ? body_of : NULL;
-    model->kept.context = model;
-    hm_retained_limit(&model->kept,
+    model->retained.body = has_log ? body_of : NULL;
+    model->retained.context = model;
+    hm_retained_limit(&model->retained,
                       (struct hm_keep){(uint32_t)hm_random_below(&model->random, 1500) + 1,
                                        (uint32_t)hm_random_below(&model->random, 400000)});
     while (model->last < ENTRIES_MAX) {
@@ -144,12 +144,12 @@ static void run(uint64_t seed, bool has_log)
         }
         if (hm_random_below(&model->random, 300) == 0) {
             uint64_t oldest = oldest_of(model);
-            assert_kept(model, oldest);
+            assert_retained(model, oldest);
             assert_written(model, oldest);
         }
     }
-    hm_retained_limit(&model->kept, (struct hm_keep){3, 1000000});
-    assert_kept(model, oldest_of(model));
+    hm_retained_limit(&model->retained, (struct hm_keep){3, 1000000});
+    assert_retained(model, oldest_of(model));
     free_model(model);
 }
 
@@ -164,16 +164,16 @@ TEST(test_what_is_packed_is_what_was_added)
 TEST(test_the_index_releases_unused_memory)
 {
     struct model *model = hm_alloc(1, sizeof *model);
-    model->kept.body = body_of;
-    model->kept.context = model;
-    hm_retained_limit(&model->kept, (struct hm_keep){ENTRIES_MAX, HM_KEEP_BYTES_MAX});
+    model->retained.body = body_of;
+    model->retained.context = model;
+    hm_retained_limit(&model->retained, (struct hm_keep){ENTRIES_MAX, HM_KEEP_BYTES_MAX});
     for (size_t i = 0; i < ENTRIES_MAX; i++) {
         add(model);
     }
-    size_t whole = malloc_usable_size(model->kept.places);
-    hm_retained_pack(&model->kept, 2 * ENTRIES_MAX - 20);
-    assert_int_equal(model->kept.place_count, 10);
-    assert_true(malloc_usable_size(model->kept.places) < whole / 2);
-    assert_kept(model, 1);
+    size_t peak_size = malloc_usable_size(model->retained.places);
+    hm_retained_pack(&model->retained, 2 * ENTRIES_MAX - 20);
+    assert_int_equal(model->retained.place_count, 10);
+    assert_true(malloc_usable_size(model->retained.places) < peak_size / 2);
+    assert_retained(model, 1);
     free_model(model);
 }

@@ -377,9 +377,9 @@ TEST(knows_what_was_removed, set_up, tear_down)
     for (unsigned n = 0; n < 700; n++) {
         struct hm_addr addr = {
             .family = 4, .ip = {10, 0, (uint8_t)(n >> 8), (uint8_t)n}, .port = 80};
-        unsigned kept = n % 10 == 1 ? HM_BALANCE_BRAKED : HM_BALANCE_GOOD;
+        unsigned expected_standing = n % 10 == 1 ? HM_BALANCE_BRAKED : HM_BALANCE_USABLE;
         assert_int_equal(hm_balance_standing(&fixture->table, &fixture->target, &addr),
-                         n >= 600 ? HM_BALANCE_GONE : kept);
+                         n >= 600 ? HM_BALANCE_GONE : expected_standing);
     }
 }
 

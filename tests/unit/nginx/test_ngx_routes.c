@@ -454,12 +454,12 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
     evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of("nginx.vhosts_closed"), site,
                                                        true, hm_bytes_of_text("private")}));
     add_intra(fixture, 1, "other");
-    for (int is_kept = 0; is_kept < 2; is_kept++) {
+    for (int is_reserved = 0; is_reserved < 2; is_reserved++) {
         fixture->follow.all = true;
         hm_route_builder_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view,
                               NULL, 0);
         assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
-        assert_int_equal(hm_route_rules(&route).size == 0, is_kept);
+        assert_int_equal(hm_route_rules(&route).size == 0, is_reserved);
         evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_RESERVED), site,
                                                            true, hm_buf_view(&reserved)}));
     }

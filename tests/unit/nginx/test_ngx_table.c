@@ -226,16 +226,16 @@ static int check_round(const struct hm_table *table)
     for (int attempt = 0; attempt < HM_TABLE_ATTEMPTS * 10; attempt++) {
         struct hm_route route = {0};
         assert_true(hm_table_begin(table, &reading));
-        bool whole = hm_table_find(&reading, &key, &route);
+        bool is_consistent = hm_table_find(&reading, &key, &route);
         uint32_t count = route.counts[HM_TABLE_PASSING];
         uint32_t weight = count ? route.weights[HM_TABLE_PASSING] / count : 0;
-        for (uint32_t i = 0; whole && i < count; i++) {
+        for (uint32_t i = 0; is_consistent && i < count; i++) {
             struct hm_table_endpoint endpoint;
-            whole = hm_route_endpoint(&route, i, &endpoint) && endpoint.weight == weight &&
-                    endpoint.addr.ip[3] == (uint8_t)i;
+            is_consistent = hm_route_endpoint(&route, i, &endpoint) && endpoint.weight == weight &&
+                            endpoint.addr.ip[3] == (uint8_t)i;
         }
         if (hm_table_end(&reading)) {
-            return whole && count >= 200 ? 0 : 2;
+            return is_consistent && count >= 200 ? 0 : 2;
         }
     }
     return 1;
@@ -388,7 +388,7 @@ static enum hm_status write_file(struct hm_table_file *file, struct hm_writer *w
 
 /* Reads the file as a newly started process would. */
 static enum hm_status read_file(const struct place *place, const char *service, uint32_t *endpoints,
-                                bool *whole)
+                                bool *is_complete)
 {
     struct hm_table table;
     struct hm_writer writer;
@@ -398,7 +398,7 @@ static enum hm_status read_file(const struct place *place, const char *service, 
     assert_int_equal(hm_writer_open(&writer, &table), HM_OK);
     enum hm_status status = hm_table_file_read(&file, &writer);
     *endpoints = find_route(&table, HM_ROUTE_SERVICE, service, &route) ? route.endpoint_count : 0;
-    *whole = hm_table_details(&table).whole;
+    *is_complete = hm_table_details(&table).is_complete;
     hm_table_file_close(&file);
     hm_writer_close(&writer);
     hm_table_close(&table);
@@ -413,10 +413,10 @@ TEST(the_file_has_the_last_change, set_up, tear_down)
     struct hm_writer follows;
     struct hm_route route;
     uint32_t count;
-    bool whole;
+    bool is_complete;
     assert_int_equal(hm_table_create(&other), HM_OK);
     assert_int_equal(hm_writer_open(&follows, &other), HM_OK);
-    assert_int_equal(read_file(place, "web", &count, &whole), HM_NOT_FOUND);
+    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_NOT_FOUND);
     for (uint32_t round = 1; round < 400; round++) { /* through several files */
         put_many(&place->writer, "web", round, 1);
         put_vhost(&place->writer, round % 2 ? "odd.example" : "even.example", "web");
@@ -425,9 +425,9 @@ TEST(the_file_has_the_last_change, set_up, tear_down)
         hm_writer_remove(&place->writer, &key);
         assert_int_equal(write_file(&file, &place->writer), HM_OK);
         if (round % 50 == 0) {
-            assert_int_equal(read_file(place, "web", &count, &whole), HM_OK);
+            assert_int_equal(read_file(place, "web", &count, &is_complete), HM_OK);
             assert_int_equal(count, round);
-            assert_true(whole);
+            assert_true(is_complete);
         }
         if (round % 7 == 0) { /* a reader that follows the file */
             assert_int_equal(hm_table_file_read(&follower, &follows), HM_OK);
@@ -449,7 +449,7 @@ TEST(a_corrupt_file_yields_its_valid_entries, set_up, tear_down)
     struct place *place = *given;
     struct hm_table_file file = {.path = place->path};
     uint32_t count;
-    bool whole;
+    bool is_complete;
     put_many(&place->writer, "web", 10, 1);
     assert_int_equal(write_file(&file, &place->writer), HM_OK);
     off_t size = (off_t)(16 + file.bytes);
@@ -457,23 +457,23 @@ TEST(a_corrupt_file_yields_its_valid_entries, set_up, tear_down)
     assert_int_equal(write_file(&file, &place->writer), HM_OK);
     hm_table_file_close(&file);
     assert_int_equal(truncate(place->path, size + 100), 0); /* the power failed */
-    assert_int_equal(read_file(place, "web", &count, &whole), HM_DAMAGED);
+    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DAMAGED);
     assert_int_equal(count, 10);
-    assert_true(whole);
+    assert_true(is_complete);
     assert_int_equal(truncate(place->path, size - 4), 0);
-    assert_int_equal(read_file(place, "web", &count, &whole), HM_DAMAGED);
-    assert_false(whole);
+    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DAMAGED);
+    assert_false(is_complete);
     assert_int_equal(truncate(place->path, 5), 0);
-    assert_int_equal(read_file(place, "web", &count, &whole), HM_DAMAGED);
+    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DAMAGED);
     assert_int_equal(truncate(place->path, 1ll << 40), 0); /* all holes */
-    assert_int_equal(read_file(place, "web", &count, &whole), HM_DAMAGED);
+    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DAMAGED);
     int fd = open(place->path, O_WRONLY | O_TRUNC);
     assert_int_equal(write(fd, "hmtable9 and more", 17), 17);
     close(fd);
-    assert_int_equal(read_file(place, "web", &count, &whole), HM_STALE);
+    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_STALE);
     unlink(place->path);
     assert_int_equal(symlink("/etc/passwd", place->path), 0);
-    assert_int_equal(read_file(place, "web", &count, &whole), HM_DENIED);
+    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DENIED);
 }
 
 /* The table has its own shared memory, so file errors do not affect its readers. */
@@ -484,7 +484,7 @@ TEST(a_missing_directory_for_the_file_is_harmless, set_up, tear_down)
     struct hm_table_file file = {.path = place->path};
     struct hm_route route;
     uint32_t count;
-    bool whole;
+    bool is_complete;
     put_many(&place->writer, "web", 10, 1);
     assert_int_not_equal(write_file(&nowhere, &place->writer), HM_OK);
     hm_table_file_close(&nowhere);
@@ -501,7 +501,7 @@ TEST(a_missing_directory_for_the_file_is_harmless, set_up, tear_down)
     assert_int_equal(route.endpoint_count, 13);
     hm_table_file_close(&file);
     assert_int_equal(write_file(&file, &place->writer), HM_OK); /* rewrites the whole table */
-    assert_int_equal(read_file(place, "web", &count, &whole), HM_OK);
+    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_OK);
     assert_int_equal(count, 13);
     hm_table_file_close(&file);
     assert_int_not_equal(ftruncate(place->table.fd, 0), 0);

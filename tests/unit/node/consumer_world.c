@@ -197,7 +197,7 @@ void let_in(struct world *world, uint8_t from, size_t others, uint64_t position)
                                         .state_feed_position = {world->epoch, 1},
                                         .index = position,
                                         .total = others + 1,
-                                        .whole = true,
+                                        .is_complete = true,
                                         .members = members,
                                         .members_count = (uint32_t)others + 1}});
 }

@@ -102,7 +102,7 @@ static void make_source(struct source *source)
     hm_replica_snapshot(&events, true, &source->events);
     source->index = hm_state_view(source->state)->index;
     hm_replica_init(&audit, &hm_list_machine, NULL);
-    hm_retained_limit(&audit.kept, (struct hm_keep){100, 10000});
+    hm_retained_limit(&audit.retained, (struct hm_keep){100, 10000});
     for (int i = 0; i < 3; i++) {
         struct hm_outcome outcome;
         hm_replica_apply(&audit, &(struct hm_log_request){.request = hm_bytes_of_text("paid")}, 0,
@@ -166,7 +166,7 @@ static void write_file(struct hm_backup_head head, const struct hm_backup_log *l
 {
     struct hm_backup_writer writer = {0};
     hm_buf_clear(out);
-    while (!writer.is_whole) {
+    while (!writer.is_complete) {
         const struct hm_buf *state = states[writer.next.log];
         size_t left = state->size - (size_t)writer.next.offset;
         struct hm_backup_piece piece = {
@@ -333,10 +333,10 @@ TEST(test_only_the_piece_that_was_requested_is_written)
     struct hm_buf file = {0};
     struct hm_backup_writer writer = {0};
     make_source(&source);
-    struct hm_backup_piece good = {
+    struct hm_backup_piece valid = {
         .head = head_of(&source), .about = events_of(&source), .data = hm_buf_view(&source.events)};
     for (int what = 0; what <= 6; what++) {
-        struct hm_backup_piece piece = good;
+        struct hm_backup_piece piece = valid;
         piece.head.logs_count = what == 0 ? 0 : 2;
         piece.about.log = what == 1;
         piece.about.applied = what == 2 ? 0 : 40;
@@ -347,7 +347,7 @@ TEST(test_only_the_piece_that_was_requested_is_written)
         assert_int_equal(file.size == 0, what != 6);
     }
     assert_int_equal(writer.next.log, 1);
-    assert_false(writer.is_whole);
+    assert_false(writer.is_complete);
     hm_buf_fini(&file);
     end_source(&source);
 }
@@ -597,7 +597,7 @@ static void run_restored(struct disk *disk, uint64_t epoch, uint64_t index)
     const struct hm_replica *replica = hm_participant_replica(named->participant);
     assert_int_equal(replica->index, 3);
     struct hm_log_item item;
-    assert_true(hm_retained_find(&replica->kept, 1, &item));
+    assert_true(hm_retained_find(&replica->retained, 1, &item));
     assert_true(hm_bytes_equal(item.data, hm_bytes_of_text("paid")));
     end_restored(&running);
 }
@@ -677,11 +677,11 @@ TEST(test_a_restore_that_stops_is_no_node)
     struct hm_buf file = {0};
     make_source(&source);
     make_file(&source, &file);
-    struct disk whole = {0};
+    struct disk complete_disk = {0};
     struct hm_buf waiting = {0};
     hm_data_put_identity(&waiting, &(struct hm_node_identity){.name = hm_name_of("c1")});
-    assert_int_equal(restore(&whole, hm_buf_view(&file)), HM_OK);
-    for (size_t at = 1; at <= whole.batches; at++) {
+    assert_int_equal(restore(&complete_disk, hm_buf_view(&file)), HM_OK);
+    for (size_t at = 1; at <= complete_disk.batches; at++) {
         const struct hm_module *modules[] = {&control_module};
         struct hm_buf error = {0};
         struct hm_backup_head head = head_of(&source);
@@ -715,12 +715,12 @@ TEST(test_a_restore_that_stops_is_no_node)
         memcpy(before, files, sizeof before);
         assert_int_equal(hm_restore_clean(before, before_count, do_ops, &disk), HM_OK);
         assert_int_equal(restore(&disk, hm_buf_view(&file)), HM_OK);
-        assert_int_equal(disk.count, whole.count);
+        assert_int_equal(disk.count, complete_disk.count);
         run_restored(&disk, 1 + HM_EPOCH_RECOVERY, source.index);
         end_disk(&disk);
         hm_buf_fini(&error);
     }
-    end_disk(&whole);
+    end_disk(&complete_disk);
     hm_buf_fini(&waiting);
     hm_buf_fini(&file);
     end_source(&source);
@@ -762,7 +762,7 @@ static void assert_refused(struct running *running, enum hm_status status)
 static void take_backup(struct running *running, struct hm_buf *out)
 {
     struct hm_backup_writer writer = {0};
-    while (!writer.is_whole) {
+    while (!writer.is_complete) {
         struct hm_arena arena = {0};
         send_query(running, 1, writer.next);
         struct hm_message message = replied(running, &arena);
@@ -786,7 +786,7 @@ TEST(test_a_node_hands_out_its_logs)
     hm_buf_clear(&source.audit);
     struct hm_replica audit;
     hm_replica_init(&audit, &hm_list_machine, NULL);
-    hm_retained_limit(&audit.kept, (struct hm_keep){100, 10000000});
+    hm_retained_limit(&audit.retained, (struct hm_keep){100, 10000000});
     for (int i = 0; i < 3; i++) {
         struct hm_outcome outcome;
         struct hm_bytes large = {hm_alloc(300000, 1), 300000};
@@ -840,24 +840,24 @@ TEST(test_what_does_not_fit_is_refused)
     make_source(&source);
     make_file(&source, &file);
     assert_int_equal(check_file(&check, hm_buf_view(&file), &error), HM_OK);
-    struct hm_restore_config good = own_config();
-    assert_int_equal(hm_restore_may(&check, &good, &error), HM_OK);
+    struct hm_restore_config valid = own_config();
+    assert_int_equal(hm_restore_may(&check, &valid, &error), HM_OK);
 
-    struct hm_restore_config bad = good;
+    struct hm_restore_config bad = valid;
     bad.key_id++;
     assert_int_equal(hm_restore_may(&check, &bad, &error), HM_DENIED);
     assert_true(says(&error, "key 0000abcd"));
     bad.other_key = true;
     assert_int_equal(hm_restore_may(&check, &bad, &error), HM_OK);
 
-    bad = good;
+    bad = valid;
     bad.self.roles = &host_role;
     assert_int_equal(hm_restore_may(&check, &bad, &error), HM_DENIED);
-    bad = good;
+    bad = valid;
     bad.self.feature = 0;
     assert_int_equal(hm_restore_may(&check, &bad, &error), HM_WRONG_FEATURE);
     check.file.head.epoch = UINT32_MAX - 1;
-    assert_int_equal(hm_restore_may(&check, &good, &error), HM_TOO_LARGE);
+    assert_int_equal(hm_restore_may(&check, &valid, &error), HM_TOO_LARGE);
     hm_backup_check_fini(&check);
     end_all(&source, &file, &error);
 }

@@ -541,12 +541,12 @@ TEST(the_brake_keeps_instances, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct config config;
-    struct hm_id kept = id_of(2);
+    struct hm_id braked_id = id_of(2);
     join_at(fixture, 2, "a", "host", "10.0.0.1:9610");
     commit(fixture, 2, 1, 1, config_of(&config, "web", NULL));
     evolve(fixture, &(struct hm_message){.kind = HM_MSG_member_failed,
-                                         .member_failed = {.member = {.id = kept}}});
-    hm_catalog_refresh(fixture->catalog, &kept);
+                                         .member_failed = {.member = {.id = braked_id}}});
+    hm_catalog_refresh(fixture->catalog, &braked_id);
     expect_instances(fixture, "web", "a 10.0.0.1:8080 served healthy");
 
     hm_buf_clear(&fixture->notes);
@@ -700,14 +700,14 @@ TEST(a_spared_host_outlives_a_reload, set_up, tear_down)
 }
 
 /* The served config is a deep copy, with no pointers into its source. */
-TEST(a_config_is_kept_whole, set_up, tear_down)
+TEST(a_config_is_stored_unabridged, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     struct hm_random random;
     struct hm_arena arena = {0};
     struct hm_message config;
     struct hm_buf expected = {0};
-    struct hm_buf kept = {0};
+    struct hm_buf stored = {0};
     struct hm_id id = id_of(1);
     hm_random_init(&random, 7);
     join(fixture, 1, "a");
@@ -716,14 +716,14 @@ TEST(a_config_is_kept_whole, set_up, tear_down)
         hm_message_make_plain(&config, &arena);
         commit(fixture, 1, 1, seq, &config.host_config); /* committed configs need not be valid */
         hm_buf_clear(&expected);
-        hm_buf_clear(&kept);
+        hm_buf_clear(&stored);
         hm_message_encode(&expected, &config);
         config.host_config = *hm_catalog_host(fixture->catalog, &id)->config;
-        hm_message_encode(&kept, &config);
-        assert_true(hm_bytes_equal(hm_buf_view(&expected), hm_buf_view(&kept)));
+        hm_message_encode(&stored, &config);
+        assert_true(hm_bytes_equal(hm_buf_view(&expected), hm_buf_view(&stored)));
     }
     hm_buf_fini(&expected);
-    hm_buf_fini(&kept);
+    hm_buf_fini(&stored);
     hm_arena_fini(&arena);
 }
 

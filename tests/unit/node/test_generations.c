@@ -57,7 +57,7 @@ static void claim(struct cluster *cluster, size_t to, size_t from, uint64_t gene
     struct hm_message append = {.kind = HM_MSG_append, .append = {.generation = generation}};
     struct hm_message joined = {
         .kind = HM_MSG_joined,
-        .joined = {.call = 1, .cluster = id, .generation = generation, .whole = true}};
+        .joined = {.call = 1, .cluster = id, .generation = generation, .is_complete = true}};
     for (int stream = 0; stream <= 1; stream++) {
         say(cluster, to, from, stream, &refusal);
         say(cluster, to, from, stream, &reported);

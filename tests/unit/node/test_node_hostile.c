@@ -196,7 +196,7 @@ static void start(struct victim *victim, const struct hm_module *module, uint64_
                                             .state_feed_position = {1, 1},
                                             .index = FRIENDS,
                                             .total = FRIENDS,
-                                            .whole = true,
+                                            .is_complete = true,
                                             .members = friends,
                                             .members_count = FRIENDS}});
     }

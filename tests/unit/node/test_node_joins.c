@@ -255,9 +255,9 @@ TEST(test_a_node_without_replies_reports_the_firewall)
     start(&cluster, "second", &host_module, false);
     run_for(&cluster, 100);
     struct hm_addr first = addr_of(0);
-    struct hm_addr beside = addr_of(1); /* nginx's node on the same machine proves nothing */
-    beside.port++;
-    hm_node_stream_up(cluster.nodes[1], cluster.now, &beside);
+    struct hm_addr same_machine = addr_of(1); /* nginx's node on the same machine proves nothing */
+    same_machine.port++;
+    hm_node_stream_up(cluster.nodes[1], cluster.now, &same_machine);
     run_for(&cluster, 12000);
     assert_int_equal(hm_joining_why(cluster.nodes[1]).size, 0);
     hm_node_stream_up(cluster.nodes[1], cluster.now, &first);

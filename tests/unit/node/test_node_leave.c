@@ -282,16 +282,16 @@ TEST(test_a_leave_that_no_node_answers)
     size_t leader = leader_of(&cluster);
     send_command(&cluster, 6, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
     while (members(&cluster, (leader + 1) % 3) == 7) {
-        size_t kept = 0;
+        size_t retained_count = 0;
         for (size_t i = 0; i < cluster.packet_count; i++) {
             struct packet *packet = &cluster.packets[i];
             if (packet->from == leader && hm_addr_equal(&packet->to, &cluster.configs[6].addr)) {
                 hm_bytes_free(packet->bytes);
             } else {
-                cluster.packets[kept++] = *packet;
+                cluster.packets[retained_count++] = *packet;
             }
         }
-        cluster.packet_count = kept;
+        cluster.packet_count = retained_count;
         step(&cluster);
     }
     cluster.dead[leader] = true;
@@ -353,16 +353,16 @@ TEST(test_a_stop_that_one_control_node_receives)
     size_t reported = (leader + 1) % 3;
     hm_node_stop(cluster.nodes[6], cluster.now);
     drain(&cluster, 6);
-    size_t kept = 0;
+    size_t retained_count = 0;
     for (size_t i = 0; i < cluster.packet_count; i++) {
         struct packet *packet = &cluster.packets[i];
         if (packet->from == 6 && !hm_addr_equal(&packet->to, &cluster.configs[reported].addr)) {
             hm_bytes_free(packet->bytes);
         } else {
-            cluster.packets[kept++] = *packet;
+            cluster.packets[retained_count++] = *packet;
         }
     }
-    cluster.packet_count = kept;
+    cluster.packet_count = retained_count;
     run_for(&cluster, 200);
     cluster.dead[6] = true;
     run_for(&cluster, 8000);

@@ -344,10 +344,10 @@ TEST(test_a_host_passes_few_joins_on)
     struct cluster cluster;
     begin(&cluster);
     size_t sent = cluster.sent;
-    struct hm_member nobody = {.name = hm_name_of("nobody"), .addr = addr_of(100)};
+    struct hm_member joiner = {.name = hm_name_of("nobody"), .addr = addr_of(100)};
     for (uint32_t i = 1; i < 20000; i++) {
-        memcpy(nobody.id.bytes, &i, sizeof i);
-        say(&cluster, leader_of(&cluster), HOST, &HM_MSG(join, .member = nobody, .hops = 1));
+        memcpy(joiner.id.bytes, &i, sizeof i);
+        say(&cluster, leader_of(&cluster), HOST, &HM_MSG(join, .member = joiner, .hops = 1));
     }
     assert_in_range(cluster.sent - sent, 1024, 5000);
     finish(&cluster);

@@ -377,9 +377,9 @@ TEST(test_no_node_has_an_answer_sent_to_another)
 {
     struct cluster cluster;
     begin(&cluster);
-    struct voice nobody = {.key = unknown_peer(1).key, .addr = addr_of(OTHER)};
+    struct voice outsider = {.key = unknown_peer(1).key, .addr = addr_of(OTHER)};
     uint64_t warnings = cluster.warnings;
-    say(&cluster, 0, nobody, &HM_MSG(ping));
+    say(&cluster, 0, outsider, &HM_MSG(ping));
     run_for(&cluster, 100);
     assert_int_equal(cluster.warnings, warnings);
     finish(&cluster);

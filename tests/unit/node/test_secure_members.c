@@ -348,8 +348,8 @@ TEST(test_a_list_needs_a_control_certificate)
     begin(&cluster);
     hm_root_key_init(&other_root, (uint8_t[HM_KEY_BYTES]){9});
     struct voice outside = unknown_peer(1);
-    const struct credentials good = credentials_of(&cluster, outside);
-    struct credentials bad[] = {good, good, good, good, good};
+    const struct credentials valid = credentials_of(&cluster, outside);
+    struct credentials bad[] = {valid, valid, valid, valid, valid};
     bad[0].root = NULL;
     bad[1].root = &other_root;
     bad[2].cluster = 0;
@@ -360,7 +360,7 @@ TEST(test_a_list_needs_a_control_certificate)
     }
     assert_false(list_counts(&cluster, in_name_of(&cluster, 0), bad[0]));
     assert_false(list_counts(&cluster, voice_of(&cluster, DNS), bad[0]));
-    assert_true(list_counts(&cluster, outside, good));
+    assert_true(list_counts(&cluster, outside, valid));
     finish(&cluster);
 }
 
@@ -445,7 +445,7 @@ TEST(test_a_neighbour_cannot_supply_a_digest)
     begin(&cluster);
     struct hm_joined digest = {.cluster = view_of(&cluster, 0)->cluster};
     assert_false(digest_counts(&cluster, in_name_of(&cluster, 0), digest));
-    digest.whole = true;
+    digest.is_complete = true;
     assert_false(digest_counts(&cluster, voice_of(&cluster, DNS), digest));
     assert_true(digest_counts(&cluster, voice_of(&cluster, 0), digest));
     finish(&cluster);

@@ -197,9 +197,9 @@ TEST(test_a_new_node_follows_only_a_control_certificate)
             &HM_MSG(trusted_nodes, .call = call, .cluster = 7, .date = {1, 1}, .nodes = &listed,
                     .nodes_count = 1,
                     .certificate = {certificate, is_certified ? sizeof certificate : 0}));
-        for (int whole = 0; whole < 2; whole++) {
+        for (int is_complete = 0; is_complete < 2; is_complete++) {
             say(&cluster, number, sender,
-                &HM_MSG(joined, .call = call, .cluster = 7, .whole = whole));
+                &HM_MSG(joined, .call = call, .cluster = 7, .is_complete = is_complete));
         }
         assert_int_equal(node->cluster, is_certified ? 7 : 0);
         finish(&cluster);
@@ -360,7 +360,7 @@ TEST(test_a_recovery_is_followed_by_the_answer_to_a_later_join)
     uint64_t call = hm_joining_send(node, &(struct hm_peer){.addr = addr_of(0)});
     say(&cluster, OTHER, voice_of(&cluster, 0),
         &HM_MSG(joined, .call = call, .cluster = node->cluster, .generation = epoch << 32,
-                .whole = true, .members_feed_position = {epoch, 1}));
+                .is_complete = true, .members_feed_position = {epoch, 1}));
     assert_int_equal(node->generation, epoch << 32);
     finish(&cluster);
 }
@@ -372,11 +372,11 @@ TEST(test_a_forged_control_claim_is_checked_with_the_real_control_nodes)
     struct cluster cluster;
     begin(&cluster);
     struct hm_node *node = cluster.nodes[OTHER];
-    const struct hm_peer nobody = {.addr = addr_of(OUTSIDE)};
-    uint64_t call = hm_joining_send(node, &nobody);
-    say(&cluster, OTHER, (struct voice){id_of(&cluster, 0), .addr = nobody.addr, true},
+    const struct hm_peer outsider = {.addr = addr_of(OUTSIDE)};
+    uint64_t call = hm_joining_send(node, &outsider);
+    say(&cluster, OTHER, (struct voice){id_of(&cluster, 0), .addr = outsider.addr, true},
         &HM_MSG(generation, node->cluster, (uint64_t)(1 + HM_EPOCH_RECOVERY) << 32));
-    assert_true(hm_joining_send(node, &nobody) - call > 1 + 3);
+    assert_true(hm_joining_send(node, &outsider) - call > 1 + 3);
     finish(&cluster);
 }
 

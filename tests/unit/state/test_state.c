@@ -615,8 +615,8 @@ static void fail_member(struct hm_state *state, uint8_t number)
  * rejected, to preserve the role's log or the secret of the DNS keys. */
 TEST(test_the_last_with_a_role_stays)
 {
-    static const char *const kept[][3] = {{"control.logs", "role.names", "names"},
-                                          {"dns.secrets", "a.example", "dns"}};
+    static const char *const role_records[][3] = {{"control.logs", "role.names", "names"},
+                                                  {"dns.secrets", "a.example", "dns"}};
     struct hm_state *state = founded();
     struct hm_message control = HM_MSG(request_join, .member = member_of(4, "c4"));
     control.request_join.member.roles = &(struct hm_label){hm_name_of("control")};
@@ -624,10 +624,10 @@ TEST(test_the_last_with_a_role_stays)
     assert_int_equal(apply(state, 4, 0, &control).status, HM_OK);
     for (uint8_t i = 0; i < 2; i++) {
         struct hm_change changes[] = {{.key = hm_bytes_of_text("secret")},
-                                      {.key = hm_bytes_of_text(kept[i][1])}};
-        struct hm_label roles[] = {{hm_name_of("control")}, {hm_name_of(kept[i][2])}};
+                                      {.key = hm_bytes_of_text(role_records[i][1])}};
+        struct hm_label roles[] = {{hm_name_of("control")}, {hm_name_of(role_records[i][2])}};
         for (uint8_t j = 0; j < 2; j++) {
-            changes[j].scope = hm_name_of(kept[i][0]);
+            changes[j].scope = hm_name_of(role_records[i][0]);
             changes[j].present = true;
             struct hm_message write = write_of(&changes[j], NULL);
             assert_int_equal(apply(state, 1, 10u * i + j + 1u, &write).status, HM_OK);

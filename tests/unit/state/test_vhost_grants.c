@@ -363,7 +363,7 @@ TEST(test_what_was_granted_stays_when_its_replacement_is_refused)
 /* Checks the refusal reason for a service, and the virtual host that it retains. NULL means
  * none. */
 static void expect_refusal(const struct hm_outcome *outcome, const char *service,
-                           const char *reason, const char *kept)
+                           const char *reason, const char *retained)
 {
     struct hm_arena arena = {0};
     struct hm_message message = {0};
@@ -378,8 +378,9 @@ static void expect_refusal(const struct hm_outcome *outcome, const char *service
             assert_null(found);
             assert_non_null(reason);
             assert_true(hm_bytes_equal(one->reason, hm_bytes_of_text(reason)));
-            assert_int_equal(one->kept_count, kept != NULL);
-            assert_true(!kept || hm_bytes_equal(one->kept[0].name, hm_bytes_of_text(kept)));
+            assert_int_equal(one->retained_count, retained != NULL);
+            assert_true(!retained ||
+                        hm_bytes_equal(one->retained[0].name, hm_bytes_of_text(retained)));
             found = reason;
         }
     }

@@ -78,27 +78,27 @@ TEST(test_long_tags_take_several_labels)
 
 TEST(test_checks_are_tags)
 {
-    static const char *const good[] = {"none",
-                                       "tcp",
-                                       "tcp:80",
-                                       "/",
-                                       "/a?b=c",
-                                       ":8008/primary",
-                                       "https:8443/",
-                                       "/health every=10000 timeout=3000 gone=60000 here=1 id=a b",
-                                       "told every=15000 id=x y name=a \"b\" check",
-                                       "https/ id=a name=sni=api.example.org b c",
-                                       "https/ name=sni=api",
-                                       "/ name=sni= sni=b",
-                                       "/ name=c"};
+    static const char *const valid[] = {"none",
+                                        "tcp",
+                                        "tcp:80",
+                                        "/",
+                                        "/a?b=c",
+                                        ":8008/primary",
+                                        "https:8443/",
+                                        "/health every=10000 timeout=3000 gone=60000 here=1 id=a b",
+                                        "told every=15000 id=x y name=a \"b\" check",
+                                        "https/ id=a name=sni=api.example.org b c",
+                                        "https/ name=sni=api",
+                                        "/ name=sni= sni=b",
+                                        "/ name=c"};
     static const char *const bad[] = {"",     "tcp/",      ":80",       "none/",  "told/x", "/a b",
                                       ":0x/", "tcp:65536", "/a every=", "curl x", "https"};
     struct hm_check_tag check;
-    for (size_t i = 0; i < HM_COUNT(good); i++) {
+    for (size_t i = 0; i < HM_COUNT(valid); i++) {
         HM_LOCAL(hm_buf, tag);
-        assert_true(hm_check_tag_read(good[i], &check));
+        assert_true(hm_check_tag_read(valid[i], &check));
         hm_check_tag_write(&check, &tag);
-        assert_string_equal(hm_buf_text(&tag) + strlen(HM_CHECK_TAG), good[i]);
+        assert_string_equal(hm_buf_text(&tag) + strlen(HM_CHECK_TAG), valid[i]);
     }
     for (size_t i = 0; i < HM_COUNT(bad); i++) {
         assert_false(hm_check_tag_read(bad[i], &check));
@@ -230,17 +230,17 @@ TEST(test_a_message_is_completed_with_its_last_bytes)
     static uint8_t bytes[70000];
     for (size_t size = 0; size < sizeof bytes; size = size < 300 ? size + 1 : 3 * size) {
         struct hm_buf begun = {0};
-        struct hm_buf whole = {0};
+        struct hm_buf full_encoding = {0};
         struct hm_buf last = {0};
         struct hm_message message = {.kind = HM_MSG_log_snapshot, .log_snapshot = {.log = 7}};
         hm_message_encode(&begun, &message);
         message.log_snapshot.state = (struct hm_bytes){bytes, size};
-        hm_message_encode(&whole, &message);
+        hm_message_encode(&full_encoding, &message);
         hm_buf_append(&last, bytes, size);
         hm_message_complete(hm_buf_view(&begun), &last);
-        assert_true(hm_bytes_equal(hm_buf_view(&last), hm_buf_view(&whole)));
+        assert_true(hm_bytes_equal(hm_buf_view(&last), hm_buf_view(&full_encoding)));
         hm_buf_fini(&begun);
-        hm_buf_fini(&whole);
+        hm_buf_fini(&full_encoding);
         hm_buf_fini(&last);
     }
 }

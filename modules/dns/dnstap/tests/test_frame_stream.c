@@ -69,7 +69,7 @@ static void receive_frames(int fd, uint64_t count)
 }
 
 /* While the receiver is not reading, frames are dropped and counted. All other frames arrive. */
-TEST(test_frames_are_whole)
+TEST(test_frames_are_complete)
 {
     static const uint8_t accept_all[] = {0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 1};
     static const uint8_t stop[] = {0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 0, 3};

@@ -23,12 +23,12 @@ struct input {
     struct hm_buf printed;
 };
 
-static const char *open_input(void *context, const char *path, size_t most, struct hm_buf *out,
+static const char *open_input(void *context, const char *path, size_t max_bytes, struct hm_buf *out,
                               struct stat *about)
 {
     struct input *input = context;
     (void)path;
-    (void)most;
+    (void)max_bytes;
     (void)about;
     if (input->opened++ >= 4) {
         return "enough";

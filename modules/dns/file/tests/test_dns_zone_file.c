@@ -21,14 +21,14 @@ struct files {
     struct hm_buf records;
 };
 
-static const char *open_file(void *context, const char *path, size_t most, struct hm_buf *out,
+static const char *open_file(void *context, const char *path, size_t max_bytes, struct hm_buf *out,
                              struct stat *about)
 {
     struct files *files = context;
     const char *content = strcmp(path, "dir/zone") == 0        ? files->zone
                           : strcmp(path, "dir/sub/other") == 0 ? files->other
                                                                : NULL;
-    (void)most;
+    (void)max_bytes;
     *about = content == files->other ? files->other_about : files->zone_about;
     files->opened++;
     hm_buf_append_text(out, content ? content : "");
@@ -205,7 +205,7 @@ TEST(test_include_of_private_files)
 {
     static const struct {
         struct stat zone, other;
-        bool good;
+        bool is_allowed;
     } cases[] = {
         {{.st_uid = 7, .st_mode = 0644}, {.st_uid = 0, .st_mode = 0644}, true},
         {{.st_uid = 7, .st_mode = 0600}, {.st_uid = 7, .st_mode = 0600}, true},
@@ -222,8 +222,8 @@ TEST(test_include_of_private_files)
                                  .other = "a A 10.0.0.1\n",
                                  .zone_about = cases[i].zone,
                                  .other_about = cases[i].other},
-                  cases[i].good ? "1 a.corp.internal 60 A 10.0.0.1\n" : "",
-                  cases[i].good
+                  cases[i].is_allowed ? "1 a.corp.internal 60 A 10.0.0.1\n" : "",
+                  cases[i].is_allowed
                       ? ""
                       : "dir/zone:2:1: $INCLUDE: dir/zone is readable by users who cannot read "
                         "dir/sub/other. Give both files the same owner, group and mode, or make "

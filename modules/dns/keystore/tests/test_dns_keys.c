@@ -60,9 +60,9 @@ TEST(test_first_key)
 {
     struct running running = {0};
     start_node(&running);
-    assert_int_equal(running.ctx.kept.size, 0); /* no secret exists until a key is needed */
+    assert_int_equal(running.ctx.saved_file.size, 0); /* no secret exists until a key is needed */
     send_key_request(&running, HM_DNS_KEY_ADD, "ns2");
-    assert_int_equal(running.ctx.kept.size, 32);
+    assert_int_equal(running.ctx.saved_file.size, 32);
     commit(&running);
     commit(&running);
     expect_answer(&running, "status=0");
@@ -124,13 +124,13 @@ TEST(test_two_secrets)
     assert_int_equal(running.ctx.request_count, 1);
     other[0] ^= 1;
     reply_with_secret(&running, other); /* not the committed secret */
-    assert_memory_not_equal(running.ctx.kept.data, other, sizeof other);
+    assert_memory_not_equal(running.ctx.saved_file.data, other, sizeof other);
     running.ctx.now += 2000; /* the next round */
     hm_module.tick(&running.ctx, running.ctx.now);
     assert_int_equal(running.ctx.request_count, 2);
     other[0] ^= 1;
     reply_with_secret(&running, other);
-    assert_memory_equal(running.ctx.kept.data, other, sizeof other);
+    assert_memory_equal(running.ctx.saved_file.data, other, sizeof other);
     commit(&running); /* commits the pending key */
     expect_answer(&running, "status=0");
     stop(&running);
@@ -196,6 +196,6 @@ TEST(test_recipients_of_the_secret)
     request_secret(&running, 3, lock);
     assert_int_equal(
         crypto_box_seal_open(secret, running.ctx.body.data, running.ctx.body.size, lock, key), 0);
-    assert_memory_equal(secret, running.ctx.kept.data, sizeof secret);
+    assert_memory_equal(secret, running.ctx.saved_file.data, sizeof secret);
     stop(&running);
 }

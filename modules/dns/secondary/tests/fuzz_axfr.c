@@ -35,9 +35,9 @@ static void read_messages(struct hm_dns_axfr *axfr, const uint8_t *data, size_t 
         uint8_t *message = malloc(next + 1); /* exact size, so that overreads are detected */
         memcpy(message, data + 2, next);
         message = realloc(message, next ? next : 1);
-        bool good = hm_dns_axfr_read(axfr, message, next, 1, errors);
+        bool ok = hm_dns_axfr_read(axfr, message, next, 1, errors);
         free(message);
-        if (!good) {
+        if (!ok) {
             HM_ASSERT(errors->count > 0);
             break;
         }
@@ -137,19 +137,19 @@ static void write_and_read(const struct hm_dns_image *image)
 static void take_twice(const uint8_t *data, size_t size)
 {
     size_t first = size ? hm_min(size, (size_t)data[size - 1] << 2) : 0;
-    struct hm_dns_image *whole = take_zone(HM_DNS_AXFR_WHOLE, NULL, data, size);
-    if (!whole) {
+    struct hm_dns_image *full_image = take_zone(HM_DNS_AXFR_FULL, NULL, data, size);
+    if (!full_image) {
         return;
     }
     struct hm_dns_image *changed =
-        take_zone(HM_DNS_AXFR_CHANGES, whole, data + first, size - first);
-    query_image(whole);
-    write_and_read(whole);
+        take_zone(HM_DNS_AXFR_CHANGES, full_image, data + first, size - first);
+    query_image(full_image);
+    write_and_read(full_image);
     if (changed) {
         query_image(changed);
     }
     hm_dns_image_release(changed);
-    hm_dns_image_release(whole);
+    hm_dns_image_release(full_image);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -30,9 +30,9 @@ static bool read_answer(struct hm_dns_axfr *axfr, const char *text, size_t each)
     struct hm_conf_errors errors = {0};
     char line[256];
     uint8_t question[HM_DNS_AXFR_QUERY_MAX];
-    bool good = true;
+    bool ok = true;
     (void)hm_dns_axfr_query(axfr, 1, question);
-    while (*text && good) {
+    while (*text && ok) {
         ldns_pkt *packet = ldns_pkt_new();
         uint8_t *wire;
         size_t size;
@@ -48,14 +48,14 @@ static bool read_answer(struct hm_dns_axfr *axfr, const char *text, size_t each)
             text += length + 1;
         }
         assert_int_equal(ldns_pkt2wire(&wire, packet, &size), LDNS_STATUS_OK);
-        good = hm_dns_axfr_read(axfr, wire, size, 1, &errors);
-        assert_int_equal(good, errors.count == 0);
-        assert_true(!good || !*text == axfr->done); /* done exactly at the last record */
+        ok = hm_dns_axfr_read(axfr, wire, size, 1, &errors);
+        assert_int_equal(ok, errors.count == 0);
+        assert_true(!ok || !*text == axfr->done); /* done exactly at the last record */
         LDNS_FREE(wire);
         ldns_pkt_free(packet);
     }
     hm_conf_errors_fini(&errors);
-    return good;
+    return ok;
 }
 
 /* Returns a secondary's zone after it receives the transfer `text`. `before` is its previous
@@ -65,7 +65,7 @@ static struct hm_dns_image *take(const struct hm_dns_image *before, const char *
     struct taking taking = {
         .axfr = {.server = "peer",
                  .deliver = take_record,
-                 .kind = before ? HM_DNS_AXFR_CHANGES : HM_DNS_AXFR_WHOLE},
+                 .kind = before ? HM_DNS_AXFR_CHANGES : HM_DNS_AXFR_FULL},
     };
     uint32_t ttl;
     const char *why = NULL;

@@ -70,7 +70,7 @@ struct taken {
 };
 
 static struct hm_dns_transfer *begin(ldns_rr_type type, struct hm_dns_image *const *images,
-                                     size_t count, bool whole)
+                                     size_t count, bool is_full)
 {
     size_t size;
     uint8_t *wire =
@@ -78,7 +78,7 @@ static struct hm_dns_transfer *begin(ldns_rr_type type, struct hm_dns_image *con
     struct hm_dns_query query;
     assert_true(hm_dns_query_read((struct hm_bytes){wire, size}, &query));
     struct hm_dns_transfer *transfer =
-        hm_dns_transfer_new((struct hm_bytes){wire, size}, &query, images, count, whole, NULL);
+        hm_dns_transfer_new((struct hm_bytes){wire, size}, &query, images, count, is_full, NULL);
     LDNS_FREE(wire);
     return transfer;
 }
@@ -327,7 +327,7 @@ TEST(test_signed)
     hm_dns_tsig_start(&secondary, &key);
     size = hm_dns_tsig_sign(&secondary, message, size, NOW);
     assert_int_equal(hm_dns_tsig_verify_request(message, &size, NOW, find_key, &key, &tsig),
-                     HM_DNS_TSIG_GOOD);
+                     HM_DNS_TSIG_VALID);
     assert_true(hm_dns_query_read((struct hm_bytes){message, size}, &query));
     struct hm_dns_transfer *transfer =
         hm_dns_transfer_new((struct hm_bytes){message, size}, &query, &image, 1, true, &tsig);
@@ -335,7 +335,7 @@ TEST(test_signed)
     for (; !hm_dns_transfer_is_done(transfer); messages++) {
         size = hm_dns_transfer_next(transfer, message, HM_DNS_TCP_MAX, NOW);
         assert_int_equal(hm_dns_tsig_verify_answer(&secondary, message, &size, NOW),
-                         HM_DNS_TSIG_GOOD);
+                         HM_DNS_TSIG_VALID);
     }
     assert_true(messages > 3);
     hm_dns_transfer_free(transfer);
