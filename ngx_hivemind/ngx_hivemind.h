@@ -21,7 +21,7 @@ struct ngx_hivemind_user {
 /* Configuration from the hivemind { } block of one cycle. */
 struct ngx_hivemind_conf {
     ngx_flag_t configured;
-    unsigned given; /* bitmask of the directives that were set */
+    unsigned directives_seen; /* bitmask of the directives that were set */
     ngx_str_t key_file;
     ngx_str_t token_file;
     ngx_str_t socket; /* path of the control socket; empty until the default is set */

@@ -303,9 +303,10 @@ static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)
                                "invalid number of arguments in \"%s\" directive", name);
             return NGX_CONF_ERROR;
         }
-        char *result =
-            row->is_once && conf->given >> i & 1 ? "is duplicate" : row->set(cf, conf, words + 1);
-        conf->given |= 1u << i;
+        char *result = row->is_once && conf->directives_seen >> i & 1
+                           ? "is duplicate"
+                           : row->set(cf, conf, words + 1);
+        conf->directives_seen |= 1u << i;
         if (result != NGX_CONF_OK && result != NGX_CONF_ERROR) {
             ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "\"%s\" directive %s", name, result);
             result = NGX_CONF_ERROR;

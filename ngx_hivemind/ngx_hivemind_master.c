@@ -42,9 +42,9 @@ static bool is_for_child(void)
 /* Returns true if the child being forked is a new or respawned node. */
 static bool is_for_node(void)
 {
-    const ngx_process_t *place = &ngx_processes[ngx_process_slot];
-    return starting || (ngx_process_slot < ngx_last_process && place->pid != -1 && place->exited &&
-                        place->proc == run_node);
+    const ngx_process_t *process = &ngx_processes[ngx_process_slot];
+    return starting || (ngx_process_slot < ngx_last_process && process->pid != -1 &&
+                        process->exited && process->proc == run_node);
 }
 
 void ngx_hivemind_keep_sockets(struct ngx_hivemind_conf *conf, bool of_node)

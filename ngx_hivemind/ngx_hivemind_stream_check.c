@@ -19,7 +19,7 @@
  * fnmatch(3). */
 #define UNKNOWN "*"
 
-#define VARIABLE_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+#define VARIABLE_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 
 /* A socket whose connections arrive at an HTTP server of this nginx. */
 struct listener {
@@ -235,7 +235,7 @@ static struct reference split_at_variable(const char *text, const char *dollar)
 {
     bool has_braces = dollar[1] == '{';
     const char *name = dollar + 1 + has_braces;
-    size_t size = strspn(name, VARIABLE_LETTERS);
+    size_t size = strspn(name, VARIABLE_CHARACTERS);
     return (struct reference){.before = {(const uint8_t *)text, (size_t)(dollar - text)},
                               .name = {(const uint8_t *)name, size},
                               .after = name + size + (has_braces && name[size] == '}')};

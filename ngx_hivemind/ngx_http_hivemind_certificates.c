@@ -32,24 +32,24 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
         return &fallback;
     }
     uint64_t generation = hm_table_details(&ngx_hivemind_certificates).generation + 1;
-    struct loaded *place = &loaded[site.hash % HM_COUNT(loaded)];
+    struct loaded *slot = &loaded[site.hash % HM_COUNT(loaded)];
     hm_ms now = hm_wall_ms();
-    if (place->generation != generation || now >= place->until || place->site.size != site.size ||
-        ngx_memcmp(place->site.name, site.name, site.size) != 0) {
+    if (slot->generation != generation || now >= slot->until || slot->site.size != site.size ||
+        ngx_memcmp(slot->site.name, site.name, site.size) != 0) {
         HM_LOCAL_KEY(text);
         HM_LOCAL(hm_buf, why);
-        hm_certificate_fini(&place->certificate);
-        place->generation = generation;
-        place->site = site;
+        hm_certificate_fini(&slot->certificate);
+        slot->generation = generation;
+        slot->site = site;
         hm_ms until = hm_certificate_choose(&ngx_hivemind_certificates, requested, &text);
-        place->until = until > now ? until : HM_NEVER;
-        if (until && hm_certificate_read(hm_buf_view(&text), &place->certificate, &why) != HM_OK) {
+        slot->until = until > now ? until : HM_NEVER;
+        if (until && hm_certificate_read(hm_buf_view(&text), &slot->certificate, &why) != HM_OK) {
             ngx_log_error(NGX_LOG_ERR, log, 0,
                           "hivemind: cannot load the certificate for \"%s\": %*s", name, why.size,
                           why.data);
         }
     }
-    return place->certificate.leaf ? &place->certificate : &fallback;
+    return slot->certificate.leaf ? &slot->certificate : &fallback;
 }
 
 /* Replaces nginx's certificate callback, which would parse a certificate in every handshake, and

@@ -31,19 +31,19 @@ bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const
     return false;
 }
 
-/* Inserts the mark into an HTTP/1 request, at `place` in its first buffer: nginx expects all
+/* Inserts the mark into an HTTP/1 request, at `position` in its first buffer: nginx expects all
  * headers there. */
-static ngx_int_t insert_mark(ngx_pool_t *pool, ngx_buf_t *head, u_char *place, const char *mark)
+static ngx_int_t insert_mark(ngx_pool_t *pool, ngx_buf_t *head, u_char *position, const char *mark)
 {
     u_char *text =
         ngx_pnalloc(pool, (size_t)(head->last - head->pos) + sizeof HEADER + 3 + MARK_BYTES);
     if (text == NULL) {
         return NGX_ERROR;
     }
-    u_char *at = ngx_cpymem(text, head->pos, place - head->pos);
+    u_char *at = ngx_cpymem(text, head->pos, position - head->pos);
     at = ngx_cpymem(at, "\r\n" HEADER ": ", sizeof HEADER + 3);
     at = ngx_cpymem(at, mark, MARK_BYTES - 1);
-    head->end = head->last = ngx_cpymem(at, place, head->last - place);
+    head->end = head->last = ngx_cpymem(at, position, head->last - position);
     head->start = head->pos = text;
     return NGX_OK;
 }

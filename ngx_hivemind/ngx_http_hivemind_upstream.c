@@ -88,10 +88,10 @@ static void end_try(struct request *request, enum hm_balance_end end)
     const ngx_http_upstream_state_t *state = request->upstream->state;
     if (ngx_hivemind_counts && end != HM_BALANCE_UNTRIED) {
         ngx_msec_t took = ngx_current_msec - peer->since;
-        struct hm_endpoint_count *place =
+        struct hm_endpoint_count *slot =
             hm_endpoint_counts_find(ngx_hivemind_counts, &peer->target.service, peer->tries.hash,
                                     &peer->tries.tried[peer->tries.count - 1], ngx_current_msec);
-        hm_endpoint_counts_add(ngx_hivemind_counts, place, ngx_current_msec, took,
+        hm_endpoint_counts_add(ngx_hivemind_counts, slot, ngx_current_msec, took,
                                ngx_min(state->header_time, took),
                                end != HM_BALANCE_ANSWERED || state->status >= 500);
     }

@@ -16,11 +16,11 @@ int hm_id_compare(const struct hm_id *a, const struct hm_id *b)
     return memcmp(a->bytes, b->bytes, sizeof a->bytes);
 }
 
-static int digit_of(char letter)
+static int digit_of(char character)
 {
-    return letter >= '0' && letter <= '9'   ? letter - '0'
-           : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10
-                                            : -1;
+    return character >= '0' && character <= '9'   ? character - '0'
+           : character >= 'a' && character <= 'f' ? character - 'a' + 10
+                                                  : -1;
 }
 
 bool hm_id_parse(const char *text, size_t size, struct hm_id *out)

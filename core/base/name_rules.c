@@ -17,9 +17,10 @@ bool hm_name_is_special(struct hm_bytes name)
 static bool is_label_with(const struct hm_name *name, const char *inner)
 {
     for (size_t i = 0; i < name->size; i++) {
-        unsigned char letter = (unsigned char)name->text[i];
+        unsigned char character = (unsigned char)name->text[i];
         bool edge = i == 0 || i + 1u == name->size;
-        if (letter >= 0x80 || !(isalnum(letter) || (!edge && letter && strchr(inner, letter)))) {
+        if (character >= 0x80 ||
+            !(isalnum(character) || (!edge && character && strchr(inner, character)))) {
             return false;
         }
     }

@@ -122,13 +122,14 @@ static const char *format_conversion(char text[TEXT_BYTES], const char *at, va_l
     return last;
 }
 
-static void put_formatted(struct hm_buf *out, const char *format, va_list given, bool is_command)
+static void put_formatted(struct hm_buf *out, const char *format, va_list original_arguments,
+                          bool is_command)
 {
     size_t before = out->size;
     bool is_quoted = false;
     char text[TEXT_BYTES];
     va_list arguments;
-    va_copy(arguments, given);
+    va_copy(arguments, original_arguments);
     for (const char *at = format; *at; at++) {
         bool is_comment = at >= format + 2 && strncmp(at - 2, "# ", 2) == 0;
         is_quoted ^= is_command && *at == '\'';
@@ -139,8 +140,8 @@ static void put_formatted(struct hm_buf *out, const char *format, va_list given,
                    (is_command && is_comment)) {
             hm_buf_append_text(out, text);
         } else if (!is_command) {
-            for (const char *letter = text; *letter; letter++) {
-                hm_put_u8(out, *letter == ';' ? ',' : (uint8_t)*letter);
+            for (const char *character = text; *character; character++) {
+                hm_put_u8(out, *character == ';' ? ',' : (uint8_t)*character);
             }
         } else {
             (is_quoted ? put_quoted : hm_text_put_word)(out, text);

@@ -116,12 +116,12 @@ static void add_vhost(struct arguments *own, bool redirects, char *text, struct 
         argp_error(state, "%s %s: a service can have at most %u virtual hosts", option, text,
                    HM_VHOSTS_MAX);
     }
-    struct hm_domain *place = own->vhosts + (*count)++ - own->redirects;
-    memmove(place + 1, place, own->redirects * sizeof *place);
-    place->name = hm_option_domain(state, text, option);
+    struct hm_domain *slot = own->vhosts + (*count)++ - own->redirects;
+    memmove(slot + 1, slot, own->redirects * sizeof *slot);
+    slot->name = hm_option_domain(state, text, option);
     if (redirects) {
         own->redirects++;
-        hm_buf_printf(&tag, HM_REDIRECT_TAG "%.*s", HM_TEXT(place->name));
+        hm_buf_printf(&tag, HM_REDIRECT_TAG "%.*s", HM_TEXT(slot->name));
         add_tag(own, option, hm_buf_text(&tag), state);
     }
 }
@@ -190,13 +190,13 @@ static void put_service(const struct arguments *own, struct hm_buf *out)
 /* Adds a service with a check command to the configuration. Commands are accepted only from the
  * configuration, which only root can write, so that access to the node or its socket does not
  * allow running commands. For other users, prints the lines to add. */
-static int declare_service(const struct hm_given *given)
+static int declare_service(const struct hm_invocation *invocation)
 {
-    const struct arguments *own = given->own;
+    const struct arguments *own = invocation->own;
     const struct hm_name *service = &own->announce.service;
     HM_LOCAL(hm_buf, lines);
     put_service(own, &lines);
-    if (hm_may_declare(given)) {
+    if (hm_may_declare(invocation)) {
         return hm_declare(service, own->announce.port, &lines);
     }
     hm_complain("cannot use --check '%s': it is not /PATH, https/PATH, tcp or none, and only root "
@@ -207,9 +207,10 @@ static int declare_service(const struct hm_given *given)
     return EXIT_USAGE;
 }
 
-static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_option(struct hm_invocation *invocation, int key, char *text,
+                         struct argp_state *state)
 {
-    struct arguments *own = given->own;
+    struct arguments *own = invocation->own;
     struct hm_announce *announce = &own->announce;
     HM_LOCAL(hm_buf, tag);
     switch (key) {
@@ -266,9 +267,10 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
     }
 }
 
-static bool has_allowlist(const struct hm_given *given)
+static bool has_allowlist(const struct hm_invocation *invocation)
 {
-    return hm_given_option(given, KEY_INTERNAL) || hm_given_option(given, KEY_ALLOW_FROM);
+    return hm_invocation_option(invocation, KEY_INTERNAL) ||
+           hm_invocation_option(invocation, KEY_ALLOW_FROM);
 }
 
 static void check_site_settings(const struct hm_announce *announce, struct argp_state *state)
@@ -283,19 +285,19 @@ static void check_site_settings(const struct hm_announce *announce, struct argp_
     }
 }
 
-static void check_announce(struct hm_given *given, struct argp_state *state)
+static void check_announce(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct arguments *own = given->own;
-    own->announce.service = hm_option_service(state, given->words[0]);
+    struct arguments *own = invocation->own;
+    own->announce.service = hm_option_service(state, invocation->words[0]);
     own->announce.port =
-        (uint16_t)hm_option_number(state, given->words[1], "PORT", own->takes ? 0 : 1, 65535);
+        (uint16_t)hm_option_number(state, invocation->words[1], "PORT", own->takes ? 0 : 1, 65535);
     own->announce.tags = own->tags;
     own->announce.vhosts = own->vhosts;
-    own->announce.timeout_ms = given->options.timeout_ms;
+    own->announce.timeout_ms = invocation->options.timeout_ms;
     check_site_settings(&own->announce, state);
-    hm_health_wait_check_option(given, state);
-    if (hm_given_option(given, HM_KEY_WAIT_HEALTHY) &&
-        (own->announce.port == 0 || hm_given_option(given, KEY_LABEL))) {
+    hm_health_wait_check_option(invocation, state);
+    if (hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY) &&
+        (own->announce.port == 0 || hm_invocation_option(invocation, KEY_LABEL))) {
         argp_error(state, "--wait-healthy cannot be used with PORT 0 or in a container label");
     }
     uint32_t sites = own->announce.vhosts_count - own->redirects;
@@ -309,12 +311,12 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
                        HM_TEXT(redirect->name));
         }
     }
-    if (has_allowlist(given) && sites == 0) {
+    if (has_allowlist(invocation) && sites == 0) {
         argp_error(state, "%s needs --vhost: nginx restricts access to virtual hosts, not to ports",
-                   hm_given_option(given, KEY_INTERNAL) ? "--internal" : "--allow-from");
+                   hm_invocation_option(invocation, KEY_INTERNAL) ? "--internal" : "--allow-from");
     }
-    if (hm_given_option(given, KEY_PUBLIC)) {
-        if (sites == 0 || has_allowlist(given)) {
+    if (hm_invocation_option(invocation, KEY_PUBLIC)) {
+        if (sites == 0 || has_allowlist(invocation)) {
             argp_error(
                 state,
                 "--public needs --vhost, and cannot be combined with --internal or --allow-from");
@@ -338,13 +340,14 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     }
 }
 
-static int take_over_vhosts(struct hm_given *given, const struct hm_announce *announce)
+static int take_over_vhosts(struct hm_invocation *invocation, const struct hm_announce *announce)
 {
     struct hm_message reply;
     struct hm_message request =
         HM_MSG(takeover, .service = announce->service, .vhosts = announce->vhosts,
                .vhosts_count = announce->vhosts_count, .timeout_ms = announce->timeout_ms);
-    return hm_client_answer(&given->client, &request, announce->timeout_ms, HM_MSG_answer, &reply);
+    return hm_client_answer(&invocation->client, &request, announce->timeout_ms, HM_MSG_answer,
+                            &reply);
 }
 
 /* ---- hints ---- */
@@ -356,32 +359,32 @@ static bool has_role(const struct hm_change_report *report, const char *role)
 }
 
 /* Sends a query for a hint without printing errors. Returns false if the query fails. */
-static bool query_quietly(struct hm_given *given, const struct hm_message *query,
+static bool query_quietly(struct hm_invocation *invocation, const struct hm_message *query,
                           enum hm_message_kind want, struct hm_message *reply)
 {
-    struct hm_client *client = &given->client;
+    struct hm_client *client = &invocation->client;
     return hm_control_request(&client->control, query, client->timeout_ms, want, &client->arena,
                               reply) == HM_OK;
 }
 
 /* True if no other host announces the service. Another host may have given the service its virtual
  * host. */
-static bool is_alone(struct hm_given *given, const struct hm_name *service)
+static bool is_alone(struct hm_invocation *invocation, const struct hm_name *service)
 {
     struct hm_message reply;
     const struct hm_message query = HM_MSG(services_query, .service = *service);
-    return query_quietly(given, &query, HM_MSG_services_reply, &reply) &&
+    return query_quietly(invocation, &query, HM_MSG_services_reply, &reply) &&
            reply.services_reply.instances_count == 1;
 }
 
 /* Returns the first DNS zone that this node serves, or an empty value. */
-static struct hm_bytes find_zone(struct hm_given *given)
+static struct hm_bytes find_zone(struct hm_invocation *invocation)
 {
     struct hm_message reply;
     const struct hm_message query = HM_MSG(status_query);
     const struct hm_bytes prefix = hm_bytes_of_text("dns.zone.");
     struct hm_bytes zone = {0};
-    if (query_quietly(given, &query, HM_MSG_status_reply, &reply)) {
+    if (query_quietly(invocation, &query, HM_MSG_status_reply, &reply)) {
         for (uint32_t i = 0; i < reply.status_reply.details_count && zone.size == 0; i++) {
             struct hm_bytes key = reply.status_reply.details[i].key;
             if (hm_bytes_has_prefix(key, prefix)) {
@@ -392,10 +395,10 @@ static struct hm_bytes find_zone(struct hm_given *given)
     return zone;
 }
 
-static void hint_at_vhost(struct hm_given *given, const struct hm_name *service)
+static void hint_at_vhost(struct hm_invocation *invocation, const struct hm_name *service)
 {
-    if (is_alone(given, service)) {
-        struct hm_bytes zone = find_zone(given);
+    if (is_alone(invocation, service)) {
+        struct hm_bytes zone = find_zone(invocation);
         printf("  to give it a virtual host in nginx, add --vhost %s.%.*s\n", service->text,
                zone.size ? (int)zone.size : 4, zone.size ? (const char *)zone.data : "ZONE");
     }
@@ -403,11 +406,11 @@ static void hint_at_vhost(struct hm_given *given, const struct hm_name *service)
 
 /* Returns this host's current instance of the service, in `arena`. Returns NULL if there is none
  * or the query fails. */
-static const struct hm_instance_view *find_local_instance(struct hm_given *given,
+static const struct hm_instance_view *find_local_instance(struct hm_invocation *invocation,
                                                           const struct hm_announce *announce,
                                                           struct hm_arena *arena)
 {
-    struct hm_client *client = &given->client;
+    struct hm_client *client = &invocation->client;
     struct hm_message reply;
     const struct hm_message query =
         HM_MSG(instances_query, .service = announce->service, .own = true);
@@ -517,14 +520,14 @@ static void warn_other_audience(const struct hm_announce *announce, const struct
 }
 
 /* Warns if another machine announces the same service name with different virtual hosts. */
-static void warn_mixed(struct hm_given *given, const struct hm_announce *announce,
+static void warn_mixed(struct hm_invocation *invocation, const struct hm_announce *announce,
                        const struct hm_addr *addr)
 {
     struct hm_message reply;
     const struct hm_message query = HM_MSG(instances_query, .service = announce->service);
     const struct hm_instance_view own = {.vhosts = announce->vhosts,
                                          .vhosts_count = announce->vhosts_count};
-    if (own.vhosts_count && query_quietly(given, &query, HM_MSG_instances_reply, &reply)) {
+    if (own.vhosts_count && query_quietly(invocation, &query, HM_MSG_instances_reply, &reply)) {
         const struct hm_instance_view *other =
             HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
                     !hm_addr_equal(&one->addr, addr) && has_other_sites(&own, one));
@@ -540,8 +543,8 @@ static void warn_mixed(struct hm_given *given, const struct hm_announce *announc
 }
 
 /* Sends the service's names to role dns, and prints the response. Returns false if it is empty. */
-static bool report_name_conflicts(struct hm_given *given, const struct hm_announce *announce,
-                                  uint32_t number)
+static bool report_name_conflicts(struct hm_invocation *invocation,
+                                  const struct hm_announce *announce, uint32_t number)
 {
     HM_LOCAL(hm_buf, names);
     struct hm_message query;
@@ -554,8 +557,8 @@ static bool report_name_conflicts(struct hm_given *given, const struct hm_announ
         hm_put_u8(&names, '\n');
     }
     query = HM_MSG(role_call, .role = hm_name_of("dns"), .number = number,
-                   .timeout_ms = given->client.timeout_ms / 2, .body = hm_buf_view(&names));
-    if (query_quietly(given, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK) {
+                   .timeout_ms = invocation->client.timeout_ms / 2, .body = hm_buf_view(&names));
+    if (query_quietly(invocation, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK) {
         while (hm_text_line(&reply.answer.data, &line)) {
             hm_complain("%.*s", HM_TEXT(line));
             has_printed = true;
@@ -585,13 +588,14 @@ static int write_label(const struct arguments *own)
 
 /* Announces again without the tag of --public, which would otherwise also delete later allowlists.
  * `status` is the result of the first announcement. */
-static void remove_public_tag(struct hm_given *given, struct hm_message *request, uint16_t status)
+static void remove_public_tag(struct hm_invocation *invocation, struct hm_message *request,
+                              uint16_t status)
 {
     struct hm_message reply;
     request->announce.tags_count--;
     struct hm_message repeated = *request;
     repeated.announce.timeout_ms /= 2; /* so that the report arrives before the timeout */
-    if (!query_quietly(given, &repeated, HM_MSG_change_report, &reply)) {
+    if (!query_quietly(invocation, &repeated, HM_MSG_change_report, &reply)) {
         hm_complain("warning: could not remove the temporary tag allow=any. Repeat the command "
                     "without --public");
     } else if (status == HM_NAME_TAKEN) {
@@ -604,34 +608,34 @@ static void remove_public_tag(struct hm_given *given, struct hm_message *request
 }
 
 /* Prints the warnings and hints that need further queries. `before` may be NULL. */
-static void print_advice(struct hm_given *given, const struct hm_announce *announce,
+static void print_advice(struct hm_invocation *invocation, const struct hm_announce *announce,
                          const struct hm_instance_view *before,
                          const struct hm_change_report *report)
 {
     warn_reversed_redirect(before, announce);
     hm_warn_closed(&announce->service, &report->addr);
-    warn_mixed(given, announce, &report->addr);
+    warn_mixed(invocation, announce, &report->addr);
     if (has_role(report, "dns")) {
         /* Report any DNS records that the service's names now shadow. */
-        (void)report_name_conflicts(given, announce, HM_DNS_REQUEST_ANNOUNCED);
+        (void)report_name_conflicts(invocation, announce, HM_DNS_REQUEST_ANNOUNCED);
     }
     if (has_role(report, "nginx")) {
         warn_loop(announce, &report->addr);
         if (announce->vhosts_count == 0 && !(before && before->vhosts_count)) {
-            hint_at_vhost(given, &announce->service);
+            hint_at_vhost(invocation, &announce->service);
         }
     }
 }
 
-static int announce_instance(struct hm_given *given)
+static int announce_instance(struct hm_invocation *invocation)
 {
-    const struct arguments *own = given->own;
+    const struct arguments *own = invocation->own;
     HM_LOCAL(hm_arena, arena);
-    const struct hm_instance_view *before = find_local_instance(given, &own->announce, &arena);
+    const struct hm_instance_view *before = find_local_instance(invocation, &own->announce, &arena);
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     struct hm_message reply;
     if (own->command) {
-        int code = declare_service(given);
+        int code = declare_service(invocation);
         if (code != EXIT_OK) {
             return code;
         }
@@ -641,37 +645,38 @@ static int announce_instance(struct hm_given *given)
         request.announce.weight = 0; /* the configuration file sets the weight and the tags */
         request.announce.tags_count = 0;
     }
-    int code = hm_change_send(given, &request, &reply);
+    int code = hm_change_send(invocation, &request, &reply);
     if (code != EXIT_OK) {
         return code;
     }
-    if (hm_given_option(given, KEY_PUBLIC) && !own->command && hm_change_is_made(&reply)) {
-        remove_public_tag(given, &request, reply.change_report.status);
+    if (hm_invocation_option(invocation, KEY_PUBLIC) && !own->command &&
+        hm_change_is_made(&reply)) {
+        remove_public_tag(invocation, &request, reply.change_report.status);
     }
-    code = hm_health_wait_and_print(given, &request, &reply, own->announce.service.text, "");
-    if (!given->options.json && hm_change_is_made(&reply)) {
-        print_advice(given, &own->announce, before, &reply.change_report);
+    code = hm_health_wait_and_print(invocation, &request, &reply, own->announce.service.text, "");
+    if (!invocation->options.json && hm_change_is_made(&reply)) {
+        print_advice(invocation, &own->announce, before, &reply.change_report);
     }
     return code;
 }
 
-static int run_announce(struct hm_given *given)
+static int run_announce(struct hm_invocation *invocation)
 {
-    const struct arguments *own = given->own;
-    if (hm_given_option(given, KEY_LABEL)) {
+    const struct arguments *own = invocation->own;
+    if (hm_invocation_option(invocation, KEY_LABEL)) {
         return write_label(own);
     }
 
     /* Query role dns, because the local node may not have the zones' vhosts_allow records. */
     if (own->announce.vhosts_count &&
-        report_name_conflicts(given, &own->announce, HM_DNS_REQUEST_CLAIMS)) {
+        report_name_conflicts(invocation, &own->announce, HM_DNS_REQUEST_CLAIMS)) {
         return hm_status_exit_code(HM_NAME_TAKEN);
     }
-    int code = own->takes ? take_over_vhosts(given, &own->announce) : EXIT_OK;
-    if (code == EXIT_OK && own->announce.port == 0 && !given->options.json) {
+    int code = own->takes ? take_over_vhosts(invocation, &own->announce) : EXIT_OK;
+    if (code == EXIT_OK && own->announce.port == 0 && !invocation->options.json) {
         printf("%s has taken over the virtual hosts\n", own->announce.service.text);
     }
-    return code == EXIT_OK && own->announce.port ? announce_instance(given) : code;
+    return code == EXIT_OK && own->announce.port ? announce_instance(invocation) : code;
 }
 
 const struct hm_command hm_command_announce = {

@@ -48,17 +48,17 @@ static const char *refusal_advice(const struct hm_key_command *command,
 }
 
 /* Sends a command to the leader. Returns EXIT_OK, or the exit code after printing the reason. */
-static int send_to_leader(struct hm_given *given, struct hm_key_command command,
+static int send_to_leader(struct hm_invocation *invocation, struct hm_key_command command,
                           struct hm_answer *out)
 {
     struct hm_message reply;
     int code;
-    command.timeout_ms = given->options.timeout_ms;
+    command.timeout_ms = invocation->options.timeout_ms;
     do {
         code = hm_client_request(
-            &given->client,
+            &invocation->client,
             &(struct hm_message){.kind = HM_MSG_key_command, .key_command = command},
-            given->options.timeout_ms + WAIT_MS, HM_MSG_answer, &reply);
+            invocation->options.timeout_ms + WAIT_MS, HM_MSG_answer, &reply);
     } while (code == EXIT_OK && reply.answer.status == HM_BUSY &&
              nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL) == 0);
     if (code != EXIT_OK) {
@@ -83,9 +83,9 @@ static void put_labels(const struct hm_label *labels, uint32_t count, uint32_t t
     }
 }
 
-static int print_result(const struct hm_given *given, uint64_t index, struct hm_buf *text)
+static int print_result(const struct hm_invocation *invocation, uint64_t index, struct hm_buf *text)
 {
-    if (given->options.json) {
+    if (invocation->options.json) {
         hm_json_print(json_pack("{s:I, s:o}", "index", (json_int_t)index, "text",
                                 hm_json_text(hm_buf_view(text))));
     } else {
@@ -118,14 +118,14 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
     return false;
 }
 
-static int run_allow(struct hm_given *given)
+static int run_allow(struct hm_invocation *invocation)
 {
-    const struct hm_key_command *command = &((struct arguments *)given->own)->command;
+    const struct hm_key_command *command = &((struct arguments *)invocation->own)->command;
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, text);
     struct hm_answer answer;
     struct hm_message result;
-    bool checks_roles = !hm_given_option(given, KEY_FORCE) && !command->undo;
+    bool checks_roles = !hm_invocation_option(invocation, KEY_FORCE) && !command->undo;
     HM_EACH(command->roles, checks_roles ? command->roles_count : 0, role) {
         HM_LOCAL(hm_buf, hint);
         if (!hm_role_is_known(role->name.text, &hint)) {
@@ -135,7 +135,7 @@ static int run_allow(struct hm_given *given)
             return EXIT_USAGE;
         }
     }
-    int code = send_to_leader(given, *command, &answer);
+    int code = send_to_leader(invocation, *command, &answer);
     if (code != EXIT_OK) {
         return code;
     }
@@ -157,18 +157,18 @@ static int run_allow(struct hm_given *given)
     } else {
         hm_buf_printf(&text, "Updated the authorization of %s.\n", command->name.text);
     }
-    return print_result(given, answer.index, &text);
+    return print_result(invocation, answer.index, &text);
 }
 
-static void check_allow(struct hm_given *given, struct argp_state *state)
+static void check_allow(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct arguments *own = given->own;
+    struct arguments *own = invocation->own;
     struct hm_key_command *command = &own->command;
-    const char *const *words = given->words;
+    const char *const *words = invocation->words;
     *command = (struct hm_key_command){.what = HM_KEYS_ALLOW,
-                                       .undo = hm_given_option(given, KEY_UNDO) != NULL,
+                                       .undo = hm_invocation_option(invocation, KEY_UNDO) != NULL,
                                        .roles = own->roles};
-    if (hm_given_option(given, KEY_ALL)) {
+    if (hm_invocation_option(invocation, KEY_ALL)) {
         if (strcmp(words[0], HM_ROLE_LITE) != 0 || words[1]) {
             argp_error(state, "--all works only with lite. Allow other roles to each machine");
         }
@@ -298,14 +298,14 @@ static void put_revocation(const struct hm_key_command *command, const struct hm
     put_rotations(result, text);
 }
 
-static int send_revocation(struct hm_given *given, struct hm_key_command command)
+static int send_revocation(struct hm_invocation *invocation, struct hm_key_command command)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, text);
     struct hm_answer answer;
     struct hm_message result;
     command.what = HM_KEYS_REVOKE;
-    int code = send_to_leader(given, command, &answer);
+    int code = send_to_leader(invocation, command, &answer);
     if (code != EXIT_OK) {
         return code;
     }
@@ -315,24 +315,24 @@ static int send_revocation(struct hm_given *given, struct hm_key_command command
         hm_buf_append_text(&text, "The revocation is committed. For what to rotate, see `hivemind "
                                   "help cluster-key`.\n");
     }
-    return print_result(given, answer.index, &text);
+    return print_result(invocation, answer.index, &text);
 }
 
-int hm_revoke_members_of(struct hm_given *given, uint32_t token)
+int hm_revoke_members_of(struct hm_invocation *invocation, uint32_t token)
 {
-    return send_revocation(given, (struct hm_key_command){.token = token});
+    return send_revocation(invocation, (struct hm_key_command){.token = token});
 }
 
 /* Asks for confirmation if NAME is a control node that is running. Fails without asking if the
  * local node is not a control node, and therefore cannot revoke. */
-static int confirm_control_node(struct hm_given *given, const struct hm_name *name)
+static int confirm_control_node(struct hm_invocation *invocation, const struct hm_name *name)
 {
     struct hm_message reply;
-    if (hm_given_option(given, 'y')) {
+    if (hm_invocation_option(invocation, 'y')) {
         return EXIT_OK;
     }
-    int code =
-        hm_client_request(&given->client, &HM_MSG(members_query), 0, HM_MSG_members_reply, &reply);
+    int code = hm_client_request(&invocation->client, &HM_MSG(members_query), 0,
+                                 HM_MSG_members_reply, &reply);
     const struct hm_member_view *found =
         code == EXIT_OK ? HM_FIND(reply.members_reply.members, reply.members_reply.members_count,
                                   one, hm_name_equal_nocase(&one->member.name, name))
@@ -352,26 +352,26 @@ static int confirm_control_node(struct hm_given *given, const struct hm_name *na
             "%s is a running control node. Revocation is final. If the node is compromised, cut it "
             "off from the network first.\n",
             name->text);
-    return hm_prompt_confirm(given) ? EXIT_OK : EXIT_FAILED;
+    return hm_prompt_confirm(invocation) ? EXIT_OK : EXIT_FAILED;
 }
 
-static int run_revoke(struct hm_given *given)
+static int run_revoke(struct hm_invocation *invocation)
 {
-    const struct hm_key_command *command = &((struct arguments *)given->own)->command;
-    int code = command->name.size ? confirm_control_node(given, &command->name) : EXIT_OK;
-    return code == EXIT_OK ? send_revocation(given, *command) : code;
+    const struct hm_key_command *command = &((struct arguments *)invocation->own)->command;
+    int code = command->name.size ? confirm_control_node(invocation, &command->name) : EXIT_OK;
+    return code == EXIT_OK ? send_revocation(invocation, *command) : code;
 }
 
-static void check_revoke(struct hm_given *given, struct argp_state *state)
+static void check_revoke(struct hm_invocation *invocation, struct argp_state *state)
 {
-    bool secrets = hm_given_option(given, KEY_SECRETS) != NULL;
-    if (secrets && given->words[0]) {
+    bool secrets = hm_invocation_option(invocation, KEY_SECRETS) != NULL;
+    if (secrets && invocation->words[0]) {
         argp_error(state, "cannot combine --secrets with NAME");
-    } else if (!secrets && !given->words[0]) {
+    } else if (!secrets && !invocation->words[0]) {
         argp_error(state, "NAME is missing: the machine to revoke");
     } else if (!secrets) {
-        ((struct arguments *)given->own)->command.name =
-            hm_option_name(state, given->words[0], "a node");
+        ((struct arguments *)invocation->own)->command.name =
+            hm_option_name(state, invocation->words[0], "a node");
     }
 }
 

@@ -79,11 +79,11 @@ static void warn_ignored_paths(const char *file, const struct hm_loader *loader)
  * node's paths are ignored here. */
 static bool keeps_name(const char *file, const struct hm_settings *settings, struct hm_buf *error)
 {
-    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location location = {0};
     HM_LOCAL(hm_buf, unknown);
     hm_buf_clear(error);
-    bool keeps = hm_node_paths_find(settings, &place, &unknown) != HM_OK ||
-                 hm_node_paths_check_name(file, settings, &place, error) == HM_OK;
+    bool keeps = hm_node_paths_find(settings, &location, &unknown) != HM_OK ||
+                 hm_node_paths_check_name(file, settings, &location, error) == HM_OK;
     hm_buf_append_text(error, "\n");
     return keeps;
 }
@@ -131,10 +131,10 @@ static bool can_read_secrets(const char *file, const struct hm_settings *setting
  * this user cannot read the directory. */
 static bool is_first_start(const struct hm_settings *settings)
 {
-    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location location = {0};
     HM_LOCAL(hm_buf, ignored);
-    return hm_node_paths_find(settings, &place, &ignored) == HM_OK &&
-           !hm_text_read_in(hm_buf_text(&place.data), HM_NODE_IDENTITY_FILE, &ignored) &&
+    return hm_node_paths_find(settings, &location, &ignored) == HM_OK &&
+           !hm_text_read_in(hm_buf_text(&location.data), HM_NODE_IDENTITY_FILE, &ignored) &&
            errno == ENOENT;
 }
 
@@ -192,11 +192,11 @@ static bool are_credentials_valid(const char *file, const struct hm_settings *se
 static bool has_conflicts(const char *file, const struct hm_settings *settings,
                           struct hm_buf *error)
 {
-    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location location = {0};
     HM_LOCAL(hm_buf, ignored);
     hm_buf_clear(error);
-    return hm_node_paths_find(settings, &place, &ignored) == HM_OK &&
-           hm_node_conflicts_find(file, settings, &place, error);
+    return hm_node_paths_find(settings, &location, &ignored) == HM_OK &&
+           hm_node_conflicts_find(file, settings, &location, error);
 }
 
 /* Checks what only a start needs. A reload neither reads the key nor binds a port, so for a reload
@@ -257,12 +257,12 @@ static void print_restart(const char *path)
 static bool print_restarts(const char *file, const struct hm_settings *settings)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
-    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location location = {0};
     HM_LOCAL(hm_buf, keys);
     char path[PATH_MAX];
     enum hm_status status =
-        realpath(file, path) && hm_node_paths_find(settings, &place, &keys) == HM_OK
-            ? hm_query_restarts((const char *)place.control.data, path, &keys)
+        realpath(file, path) && hm_node_paths_find(settings, &location, &keys) == HM_OK
+            ? hm_query_restarts((const char *)location.control.data, path, &keys)
             : HM_NOT_FOUND;
     for (size_t i = 0; i < found.gl_pathc && status != HM_OK && status != HM_BAD_CONFIG; i++) {
         hm_buf_clear(&keys);
@@ -298,9 +298,10 @@ struct check_config {
     pid_t reload; /* process to reload after the check; 0: only check */
 };
 
-static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_option(struct hm_invocation *invocation, int key, char *text,
+                         struct argp_state *state)
 {
-    struct check_config *own = given->own;
+    struct check_config *own = invocation->own;
     if (key == KEY_RELOAD) {
         own->reload = (pid_t)hm_option_number(state, text, "--reload", 1, INT_MAX);
     }
@@ -328,12 +329,13 @@ static void notify_systemd(const struct hm_buf *error)
     hm_notify(hm_buf_text(&state));
 }
 
-static int run_check_config(struct hm_given *given)
+static int run_check_config(struct hm_invocation *invocation)
 {
-    const struct check_config *own = given->own;
-    const char *file = given->words[0] ? given->words[0] : HM_SETUP_FILE;
+    const struct check_config *own = invocation->own;
+    const char *file = invocation->words[0] ? invocation->words[0] : HM_SETUP_FILE;
     HM_AUTO(hm_loader_fini)
-    struct hm_loader loader = {.ignores_configured_paths = !hm_given_option(given, KEY_MODULES)};
+    struct hm_loader loader = {.ignores_configured_paths =
+                                   !hm_invocation_option(invocation, KEY_MODULES)};
     HM_LOCAL(hm_settings, settings);
     HM_LOCAL(hm_buf, error);
     if (hm_settings_read(file, &loader, &settings, &error) == HM_OK &&

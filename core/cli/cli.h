@@ -79,7 +79,7 @@ int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms);
 #define HM_COMMAND_OPTIONS_MAX   24 /* excludes the common options */
 
 /* The parsed command line. */
-struct hm_given {
+struct hm_invocation {
     const struct hm_command *command;
     char **call;               /* the NULL-terminated arguments, starting with the command's name */
     struct hm_options options; /* unset when the command is `alone` */
@@ -98,8 +98,8 @@ struct hm_operation {
 };
 
 /* The `check` function of a command with an operation. Validates the parameters, and builds the
- * request in given->own, which is a struct hm_message. */
-void hm_operation_read_parameters(struct hm_given *given, struct argp_state *state);
+ * request in invocation->own, which is a struct hm_message. */
+void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_state *state);
 
 struct hm_command {
     const char *name;
@@ -126,17 +126,17 @@ struct hm_command {
     const struct hm_command *const *(*others)(const char *name);
     bool alone;          /* needs no node, and lacks the common options */
     bool alone_wordless; /* needs no node when called without arguments */
-    bool connects_late;  /* the command connects hm_given.client itself */
+    bool connects_late;  /* the command connects hm_invocation.client itself */
     int alone_with;      /* key of an option with which it needs no node; 0: none */
     const char *example; /* example arguments for help and usage errors; may be NULL */
     const struct argp_option *options;    /* excluding the common options */
     const struct hm_operation *operation; /* NULL: the command is not in operations.def */
-    size_t context_bytes;                 /* size of hm_given.own */
+    size_t context_bytes;                 /* size of hm_invocation.own */
     /* Called for each option, in order, so that an option may be repeated. May be NULL. */
-    void (*option)(struct hm_given *given, int key, char *text, struct argp_state *state);
+    void (*option)(struct hm_invocation *invocation, int key, char *text, struct argp_state *state);
     /* Called after parsing. Ends the program with argp_error if something is wrong. May be NULL. */
-    void (*check)(struct hm_given *given, struct argp_state *state);
-    int (*run)(struct hm_given *given); /* returns the exit code */
+    void (*check)(struct hm_invocation *invocation, struct argp_state *state);
+    int (*run)(struct hm_invocation *invocation); /* returns the exit code */
 };
 
 /* Returns all commands of a group, including the commands of modules. The list is NULL-terminated,
@@ -144,11 +144,12 @@ struct hm_command {
 const struct hm_command *const *hm_command_all(const struct hm_command *group);
 
 /* Returns the value of the command's option with this key, or NULL if it was not given. */
-const char *hm_given_option(const struct hm_given *given, int key);
+const char *hm_invocation_option(const struct hm_invocation *invocation, int key);
 
 /* Appends the command line, quoted for the shell, for messages that suggest repeating it. The
  * argument `secret` is replaced with TOKEN; it may be NULL. */
-void hm_given_again(const struct hm_given *given, const char *secret, struct hm_buf *out);
+void hm_invocation_format(const struct hm_invocation *invocation, const char *secret,
+                          struct hm_buf *out);
 
 /* Exits with a usage error that lists the command's arguments. `surplus` is the first extra
  * argument, or NULL if there are too few. */
@@ -162,7 +163,7 @@ int hm_command_main(const struct hm_command *command, int argc, char **argv);
 
 /* ---- operations.c: the commands that are also routes of the HTTP API ---- */
 
-int hm_run_services(struct hm_given *given);
+int hm_run_services(struct hm_invocation *invocation);
 
 /* ---- module_commands.c: commands of modules ---- */
 
@@ -182,30 +183,31 @@ enum hm_status hm_query_restarts(const char *socket, const char *file, struct hm
 /* ---- prompt.c ---- */
 
 /* Prompts for confirmation, unless option 'y' was given. Returns true only for the answer "yes". */
-bool hm_prompt_confirm(const struct hm_given *given);
+bool hm_prompt_confirm(const struct hm_invocation *invocation);
 /* Reads a line with a secret from standard input, without echo on a terminal. Prints an error
  * and returns false if there is none. The caller wipes `out`. */
 bool hm_prompt_read_secret(const char *what, char *out, size_t size);
 
-/* hm_given_data returns a command's data: `text` itself or, if `text` is "-", up to `max_count`
- * bytes of standard input, stored in `input`. The option HM_OPTION_TRIM removes a trailing newline.
- * Returns EXIT_OK, or the exit code after printing the reason. */
+/* hm_invocation_read_data returns a command's data: `text` itself or, if `text` is "-", up to
+ * `max_count` bytes of standard input, stored in `input`. The option HM_OPTION_TRIM removes a
+ * trailing newline. Returns EXIT_OK, or the exit code after printing the reason. */
 #define HM_OPTION_TRIM                                                                  \
     {                                                                                   \
         "trim-newline", 'n', NULL, 0, "Remove the trailing newline from standard input" \
     }
-int hm_given_data(const struct hm_given *given, const char *text, size_t max_bytes,
-                  struct hm_buf *input, struct hm_bytes *out);
+int hm_invocation_read_data(const struct hm_invocation *invocation, const char *text,
+                            size_t max_bytes, struct hm_buf *input, struct hm_bytes *out);
 /* For a `check` callback: rejects -n unless the data comes from standard input. */
-void hm_check_trim(const struct hm_given *given, struct argp_state *state, const char *text);
+void hm_check_trim(const struct hm_invocation *invocation, struct argp_state *state,
+                   const char *text);
 
 /* ---- printer.c ---- */
 
 /* Prints a reply as JSON or as a table, as --format says. */
-void hm_print_reply(const struct hm_given *given, const struct hm_message *reply);
+void hm_print_reply(const struct hm_invocation *invocation, const struct hm_message *reply);
 /* Calls hm_client_answer, and prints the reply. */
-int hm_client_show(struct hm_given *given, const struct hm_message *request, uint32_t wait_ms,
-                   enum hm_message_kind want);
+int hm_client_show(struct hm_invocation *invocation, const struct hm_message *request,
+                   uint32_t wait_ms, enum hm_message_kind want);
 void hm_text_table_print(const struct hm_text_table *table);
 /* Prints the value on several lines, and releases it. */
 void hm_json_print(json_t *json);

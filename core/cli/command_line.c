@@ -257,31 +257,32 @@ static int run_group(const struct hm_command *group, int argc, char **argv)
 
 static size_t command_index(const struct hm_command *command, int key)
 {
-    size_t place = 0;
-    while (command->options[place].key != key) {
-        HM_ASSERT(command->options[place].name != NULL);
-        place++;
+    size_t index = 0;
+    while (command->options[index].key != key) {
+        HM_ASSERT(command->options[index].name != NULL);
+        index++;
     }
-    HM_ASSERT(place < HM_COMMAND_OPTIONS_MAX);
-    return place;
+    HM_ASSERT(index < HM_COMMAND_OPTIONS_MAX);
+    return index;
 }
 
-const char *hm_given_option(const struct hm_given *given, int key)
+const char *hm_invocation_option(const struct hm_invocation *invocation, int key)
 {
-    return given->texts[command_index(given->command, key)];
+    return invocation->texts[command_index(invocation->command, key)];
 }
 
-void hm_given_again(const struct hm_given *given, const char *secret, struct hm_buf *out)
+void hm_invocation_format(const struct hm_invocation *invocation, const char *secret,
+                          struct hm_buf *out)
 {
-    hm_buf_append_text(out, given->call[0]);
-    for (char **word = given->call + 1; *word; word++) {
+    hm_buf_append_text(out, invocation->call[0]);
+    for (char **word = invocation->call + 1; *word; word++) {
         hm_put_u8(out, ' ');
         hm_text_put_word(out, *word == secret && strcmp(secret, "-") != 0 ? "TOKEN" : *word);
     }
 }
 
-int hm_given_data(const struct hm_given *given, const char *text, size_t max_bytes,
-                  struct hm_buf *input, struct hm_bytes *out)
+int hm_invocation_read_data(const struct hm_invocation *invocation, const char *text,
+                            size_t max_bytes, struct hm_buf *input, struct hm_bytes *out)
 {
     bool reads = strcmp(text, "-") == 0;
     size_t got = reads;
@@ -295,7 +296,8 @@ int hm_given_data(const struct hm_given *given, const char *text, size_t max_byt
         return EXIT_FAILED;
     }
     *out = reads ? hm_buf_view(input) : hm_bytes_of_text(text);
-    out->size -= hm_given_option(given, 'n') && out->size && out->data[out->size - 1] == '\n';
+    out->size -=
+        hm_invocation_option(invocation, 'n') && out->size && out->data[out->size - 1] == '\n';
     if (out->size > max_bytes) {
         hm_complain("cannot send the data: it exceeds the limit of %zu bytes. Store large data "
                     "elsewhere and send a reference to it",
@@ -305,9 +307,10 @@ int hm_given_data(const struct hm_given *given, const char *text, size_t max_byt
     return EXIT_OK;
 }
 
-void hm_check_trim(const struct hm_given *given, struct argp_state *state, const char *text)
+void hm_check_trim(const struct hm_invocation *invocation, struct argp_state *state,
+                   const char *text)
 {
-    if (hm_given_option(given, 'n') && strcmp(text, "-") != 0) {
+    if (hm_invocation_option(invocation, 'n') && strcmp(text, "-") != 0) {
         argp_error(state, "--trim-newline applies only to standard input: use - as DATA");
     }
 }
@@ -362,51 +365,51 @@ static ssize_t write_error(void *, const char *data, size_t size)
 
 static error_t parse_option(int key, char *arg, struct argp_state *state)
 {
-    struct hm_given *given = state->input;
-    const struct hm_command *command = given->command;
+    struct hm_invocation *invocation = state->input;
+    const struct hm_command *command = invocation->command;
     switch (key) {
     case ARGP_KEY_INIT:
         state->err_stream = fopencookie(NULL, "w", (cookie_io_functions_t){.write = write_error});
         if (!command->alone) {
-            state->child_inputs[0] = &given->options;
+            state->child_inputs[0] = &invocation->options;
         }
         return 0;
     case ARGP_KEY_ARG:
         if (state->arg_num >= argument_count(command, false)) {
             hm_refuse_arguments(command, state, arg);
         }
-        given->words[state->arg_num] = arg;
+        invocation->words[state->arg_num] = arg;
         return 0;
     case ARGP_KEY_END:
         if (state->arg_num < argument_count(command, true)) {
             hm_refuse_arguments(command, state, NULL);
         }
         if (command->check) {
-            command->check(given, state);
+            command->check(invocation, state);
         }
         return 0;
     default:
         if (key >= ARGP_KEY_END) {
             return ARGP_ERR_UNKNOWN; /* a key of argp itself, not of an option */
         }
-        size_t place = command_index(command, key);
-        if (!command->option && arg && given->texts[place] &&
-            strcmp(arg, given->texts[place]) != 0) {
+        size_t index = command_index(command, key);
+        if (!command->option && arg && invocation->texts[index] &&
+            strcmp(arg, invocation->texts[index]) != 0) {
             argp_error(state, "--%s can be given only once. Run the command once for each value",
-                       command->options[place].name);
+                       command->options[index].name);
         }
-        given->texts[place] = arg ? arg : "";
+        invocation->texts[index] = arg ? arg : "";
         if (command->option) {
-            command->option(given, key, arg, state);
+            command->option(invocation, key, arg, state);
         }
         return 0;
     }
 }
 
-static bool has_short_name(const struct argp_option *options, int letter)
+static bool has_short_name(const struct argp_option *options, int short_name)
 {
     for (; options && (options->name || options->key || options->doc); options++) {
-        if (options->key == letter) {
+        if (options->key == short_name) {
             return true;
         }
     }
@@ -418,10 +421,10 @@ static bool has_short_name(const struct argp_option *options, int letter)
 static const char *find_dashed(const struct hm_command *command, int argc, char **argv)
 {
     for (int i = 2; i < argc && strcmp(argv[i - 1], "--") != 0; i++) {
-        int letter = argv[i][0] == '-' ? argv[i][1] : 0;
-        if (letter && !strchr("-?V", letter) && argv[i - 1][0] != '-' &&
-            !has_short_name(command->options, letter) &&
-            (command->alone || !has_short_name(hm_options_argp.options, letter))) {
+        int short_name = argv[i][0] == '-' ? argv[i][1] : 0;
+        if (short_name && !strchr("-?V", short_name) && argv[i - 1][0] != '-' &&
+            !has_short_name(command->options, short_name) &&
+            (command->alone || !has_short_name(hm_options_argp.options, short_name))) {
             return argv[i];
         }
     }
@@ -470,22 +473,22 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
                               .args_doc = command->words,
                               .doc = hm_buf_text(&doc),
                               .children = command->alone ? NULL : children};
-    struct hm_given given = {.command = command, .call = argv};
-    given.own = command->context_bytes ? hm_alloc(1, command->context_bytes) : NULL;
+    struct hm_invocation invocation = {.command = command, .call = argv};
+    invocation.own = command->context_bytes ? hm_alloc(1, command->context_bytes) : NULL;
     /* Container labels are untrusted, so disable argp's built-in options, which include --HANG. */
     argp_parse(&argp, argc, argv, argc > 1 && strcmp(argv[1], "--label") == 0 ? ARGP_NO_HELP : 0,
-               NULL, &given);
+               NULL, &invocation);
     bool alone = command->alone || command->connects_late ||
-                 (command->alone_wordless && !given.words[0]) ||
-                 (command->alone_with && hm_given_option(&given, command->alone_with));
-    int code = alone ? EXIT_OK : hm_client_open(&given.client, &given.options);
+                 (command->alone_wordless && !invocation.words[0]) ||
+                 (command->alone_with && hm_invocation_option(&invocation, command->alone_with));
+    int code = alone ? EXIT_OK : hm_client_open(&invocation.client, &invocation.options);
     if (code == EXIT_OK) {
-        code = command->run(&given);
+        code = command->run(&invocation);
         if (!alone) {
-            hm_client_close(&given.client);
+            hm_client_close(&invocation.client);
         }
     }
-    hm_free(given.own);
+    hm_free(invocation.own);
     return code;
 }
 

@@ -70,7 +70,7 @@ static void print_listed(const struct line *line, const char *const list[2], con
  * each command. */
 static const struct {
     const char *value;   /* name of the argument, such as "NAME" */
-    const char *place;   /* the command, group or option that this row applies to; NULL: all */
+    const char *scope;   /* the command, group or option that this row applies to; NULL: all */
     const char *words;   /* choices as "a|b"; if `list` is set, the description of the candidates */
     const char *list[2]; /* a command whose output lists the candidates */
 } kinds[] = {
@@ -128,7 +128,7 @@ static bool print_declared(const struct line *line, const struct hm_command *gro
 
 /* Prints the candidates for an argument such as "NAME", or for a choice such as "table|json".
  * `start` is the part of the word to complete, `before` what precedes it. */
-static void print_values(const struct line *line, const char *value, const char *const places[2],
+static void print_values(const struct line *line, const char *value, const char *const scopes[2],
                          const char *before, const char *start)
 {
     if (value[0] >= 'a' && value[0] <= 'z') {
@@ -140,9 +140,9 @@ static void print_values(const struct line *line, const char *value, const char 
         return;
     }
     for (size_t i = 0; i < HM_COUNT(kinds); i++) {
-        const char *place = kinds[i].place;
+        const char *scope = kinds[i].scope;
         if (strcmp(kinds[i].value, value) != 0 ||
-            (place && strcmp(place, places[0]) != 0 && strcmp(place, places[1]) != 0)) {
+            (scope && strcmp(scope, scopes[0]) != 0 && strcmp(scope, scopes[1]) != 0)) {
             continue;
         }
         if (kinds[i].list[0]) {
@@ -213,16 +213,16 @@ static void complete_command(const struct line *line, const struct hm_command *g
                              const struct hm_command *command, size_t at)
 {
     const char *last = line->words[line->count - 1];
-    const char *const places[2] = {command->name, group->name ? group->name : ""};
+    const char *const scopes[2] = {command->name, group->name ? group->name : ""};
     const struct argp_option *option = NULL;
-    size_t given = 0;
+    size_t argument_count = 0;
     for (; at < line->count - 1; at++) {
         if (option) { /* this word is the value of the option before it */
             option = NULL;
             continue;
         }
         option = find_option(command, line->words[at]);
-        given += line->words[at][0] != '-';
+        argument_count += line->words[at][0] != '-';
         if (option &&
             (!option->arg || option->flags & OPTION_ARG_OPTIONAL || strchr(line->words[at], '='))) {
             option = NULL;
@@ -241,9 +241,9 @@ static void complete_command(const struct line *line, const struct hm_command *g
         print_options(command, last);
     } else {
         char value[32];
-        if (find_argument_name(command->words, given, value) &&
+        if (find_argument_name(command->words, argument_count, value) &&
             !print_declared(line, group, value, last)) {
-            print_values(line, value, places, "", last);
+            print_values(line, value, scopes, "", last);
         }
     }
 }
@@ -310,12 +310,12 @@ static void complete_line(const struct line *line)
     }
 }
 
-static int run_complete(struct hm_given *given)
+static int run_complete(struct hm_invocation *invocation)
 {
     struct line line = {0};
     char text[4096];
     char *rest;
-    snprintf(text, sizeof text, "%s", given->words[0]);
+    snprintf(text, sizeof text, "%s", invocation->words[0]);
     size_t size = strlen(text);
     bool begins = size == 0 || text[size - 1] == ' '; /* a new word begins at the cursor */
     for (char *word = strtok_r(text, " ", &rest); word && line.count < WORDS_MAX - 1;

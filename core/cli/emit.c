@@ -7,38 +7,39 @@
 
 static const struct argp_option options[] = {HM_OPTION_TRIM, {0}};
 
-static const char *data_of(const struct hm_given *given)
+static const char *data_of(const struct hm_invocation *invocation)
 {
-    return given->words[1] ? given->words[1] : "";
+    return invocation->words[1] ? invocation->words[1] : "";
 }
 
-static void check_emit(struct hm_given *given, struct argp_state *state)
+static void check_emit(struct hm_invocation *invocation, struct argp_state *state)
 {
-    size_t size = strlen(given->words[0]);
-    hm_check_trim(given, state, data_of(given));
+    size_t size = strlen(invocation->words[0]);
+    hm_check_trim(invocation, state, data_of(invocation));
     if (size == 0 || size > HM_USER_EVENT_NAME_BYTES_MAX) {
         argp_error(state, "the event name must be 1 to %u bytes long, not %zu",
                    HM_USER_EVENT_NAME_BYTES_MAX, size);
     }
 }
 
-static int run_emit(struct hm_given *given)
+static int run_emit(struct hm_invocation *invocation)
 {
-    const char *name = given->words[0];
+    const char *name = invocation->words[0];
     HM_LOCAL(hm_buf, input);
     struct hm_message reply;
     struct hm_message request =
-        HM_MSG(emit, .name = hm_bytes_of_text(name), .timeout_ms = given->options.timeout_ms);
+        HM_MSG(emit, .name = hm_bytes_of_text(name), .timeout_ms = invocation->options.timeout_ms);
     struct hm_bytes *data = &request.emit.data;
-    int code = hm_given_data(given, data_of(given), HM_USER_EVENT_DATA_BYTES_MAX, &input, data);
+    int code = hm_invocation_read_data(invocation, data_of(invocation),
+                                       HM_USER_EVENT_DATA_BYTES_MAX, &input, data);
     if (code == EXIT_OK) {
-        code = hm_client_answer(&given->client, &request, given->options.timeout_ms, HM_MSG_answer,
-                                &reply);
+        code = hm_client_answer(&invocation->client, &request, invocation->options.timeout_ms,
+                                HM_MSG_answer, &reply);
     }
     if (code != EXIT_OK) {
         return code;
     }
-    if (given->options.json) {
+    if (invocation->options.json) {
         hm_json_print_index(reply.answer.index);
     } else if (reply.answer.index) {
         printf("%s committed (log index %llu)\n", name, (unsigned long long)reply.answer.index);

@@ -69,9 +69,9 @@ static struct hm_bytes take_item(const char **list)
     return item;
 }
 
-static bool is_kind_wanted(const struct hm_given *given, const char *kind)
+static bool is_kind_wanted(const struct hm_invocation *invocation, const char *kind)
 {
-    const char *list = hm_given_option(given, 'K');
+    const char *list = hm_invocation_option(invocation, 'K');
     while (list && *list) {
         if (hm_text_is(take_item(&list), kind)) {
             return true;
@@ -98,20 +98,21 @@ static void check_kind(struct argp_state *state, struct hm_bytes name)
     }
 }
 
-static void check_kinds_and_command(struct hm_given *given, struct argp_state *state)
+static void check_kinds_and_command(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct own *own = given->own;
-    const char *kinds = hm_given_option(given, 'K');
-    const char *command = hm_given_option(given, 'x');
+    struct own *own = invocation->own;
+    const char *kinds = hm_invocation_option(invocation, 'K');
+    const char *command = hm_invocation_option(invocation, 'x');
     for (const char *rest = kinds; rest; rest = *rest ? rest : NULL) {
         check_kind(state, take_item(&rest));
     }
-    bool wants_derived = is_kind_wanted(given, SERVICE_DOWN) || is_kind_wanted(given, SERVICE_UP);
+    bool wants_derived =
+        is_kind_wanted(invocation, SERVICE_DOWN) || is_kind_wanted(invocation, SERVICE_UP);
     own->watches_services = (kinds || command) && wants_derived;
-    if (command && !hm_given_option(given, 'f')) {
+    if (command && !hm_invocation_option(invocation, 'f')) {
         argp_error(state, "--exec requires --follow");
     }
-    if (own->watches_services && !hm_given_option(given, 'f')) {
+    if (own->watches_services && !hm_invocation_option(invocation, 'f')) {
         argp_error(state,
                    SERVICE_DOWN " and " SERVICE_UP
                                 " require --follow, because they are not stored in the event log");
@@ -134,36 +135,36 @@ static uint64_t read_since(struct argp_state *state, const char *text)
     return (uint64_t)time(NULL) * 1000 - hm_option_duration(state, text, "--since");
 }
 
-static void check_events(struct hm_given *given, struct argp_state *state)
+static void check_events(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct own *own = given->own;
-    const char *from = hm_given_option(given, 'n');
-    const char *since = hm_given_option(given, 's');
+    struct own *own = invocation->own;
+    const char *from = hm_invocation_option(invocation, 'n');
+    const char *since = hm_invocation_option(invocation, 's');
     if (from) {
         own->from = hm_option_number(state, from, "--from", 0, UINT64_MAX);
     }
     if (since) {
         own->since_ms = read_since(state, since);
     }
-    if (hm_given_option(given, 'H')) {
-        hm_option_name(state, hm_given_option(given, 'H'), "the node name");
+    if (hm_invocation_option(invocation, 'H')) {
+        hm_option_name(state, hm_invocation_option(invocation, 'H'), "the node name");
     }
-    if (hm_given_option(given, 'S')) {
-        hm_option_service(state, hm_given_option(given, 'S'));
+    if (hm_invocation_option(invocation, 'S')) {
+        hm_option_service(state, hm_invocation_option(invocation, 'S'));
     }
-    if (hm_given_option(given, 'F') && !hm_given_option(given, 'f')) {
+    if (hm_invocation_option(invocation, 'F') && !hm_invocation_option(invocation, 'f')) {
         argp_error(state, "--state requires --follow");
     }
-    check_kinds_and_command(given, state);
+    check_kinds_and_command(invocation, state);
 }
 
 /* ---- the state file ---- */
 
 /* Saves the state, unless the output has failed. Prints one warning for each series of failures. */
-static enum hm_status save_state(const struct hm_given *given)
+static enum hm_status save_state(const struct hm_invocation *invocation)
 {
-    struct own *own = given->own;
-    const char *path = hm_given_option(given, 'F');
+    struct own *own = invocation->own;
+    const char *path = hm_invocation_option(invocation, 'F');
     if (!path || fflush(stdout) != 0 || ferror(stdout)) {
         return HM_OK;
     }
@@ -180,10 +181,10 @@ static enum hm_status save_state(const struct hm_given *given)
 }
 
 /* Resumes from the state file, if there is one. Returns false after printing an error. */
-static bool load_state(const struct hm_given *given)
+static bool load_state(const struct hm_invocation *invocation)
 {
-    struct own *own = given->own;
-    const char *path = hm_given_option(given, 'F');
+    struct own *own = invocation->own;
+    const char *path = hm_invocation_option(invocation, 'F');
     if (path && !hm_event_cursor_load(path, &own->cursor, &own->watch.down)) {
         return false;
     }
@@ -219,15 +220,15 @@ static void run_command(const char *command, const json_t *event)
     }
 }
 
-static bool wants_json(const struct hm_given *given)
+static bool wants_json(const struct hm_invocation *invocation)
 {
-    return given->options.json || hm_given_option(given, 'x');
+    return invocation->options.json || hm_invocation_option(invocation, 'x');
 }
 
 /* Passes an event to the command, or prints the event. Releases `event`. */
-static void deliver_json(const struct hm_given *given, json_t *event)
+static void deliver_json(const struct hm_invocation *invocation, json_t *event)
 {
-    const char *command = hm_given_option(given, 'x');
+    const char *command = hm_invocation_option(invocation, 'x');
     if (command) {
         run_command(command, event);
         json_decref(event);
@@ -239,26 +240,27 @@ static void deliver_json(const struct hm_given *given, json_t *event)
 /* Reports a derived event, which has neither a log index nor a host. */
 static void report_service(void *context, const char *service, bool is_down)
 {
-    const struct hm_given *given = context;
+    const struct hm_invocation *invocation = context;
     const char *kind = is_down ? SERVICE_DOWN : SERVICE_UP;
-    const char *only = hm_given_option(given, 'S');
-    struct own *own = given->own;
+    const char *only = hm_invocation_option(invocation, 'S');
+    struct own *own = invocation->own;
     own->is_unsaved = true;
     own->save_at = 0; /* a filtered recovery must be saved too, or it would hide the next outage */
-    if (!is_kind_wanted(given, kind) || hm_given_option(given, 'H') ||
+    if (!is_kind_wanted(invocation, kind) || hm_invocation_option(invocation, 'H') ||
         (only && strcasecmp(only, service) != 0)) {
         return;
     }
     HM_LOCAL(hm_buf, summary);
     uint64_t now_ms = hm_wall_ms();
     hm_buf_printf(&summary, "service %s is %s", service, is_down ? "down" : "no longer down");
-    if (wants_json(given)) {
-        deliver_json(given, json_pack("{s:s, s:s, s:s, s:s}", "time", HM_TIME_TEXT(now_ms), "kind",
-                                      kind, "service", service, "summary", hm_buf_text(&summary)));
+    if (wants_json(invocation)) {
+        deliver_json(invocation,
+                     json_pack("{s:s, s:s, s:s, s:s}", "time", HM_TIME_TEXT(now_ms), "kind", kind,
+                               "service", service, "summary", hm_buf_text(&summary)));
     } else {
         printf("-  %s  %-14s  %s\n", HM_TIME_TEXT(now_ms), kind, hm_buf_text(&summary));
     }
-    save_state(given);
+    save_state(invocation);
 }
 
 static void print_line(const struct hm_event_hosts *hosts, const struct hm_event *event,
@@ -270,17 +272,17 @@ static void print_line(const struct hm_event_hosts *hosts, const struct hm_event
            hm_message_name(body->kind), hm_buf_text(&text));
 }
 
-static bool is_selected(const struct hm_given *given, const struct hm_event *event,
+static bool is_selected(const struct hm_invocation *invocation, const struct hm_event *event,
                         const struct hm_message *body)
 {
-    const struct own *own = given->own;
+    const struct own *own = invocation->own;
     return event->time_ms >= own->since_ms && event->index >= own->from &&
-           is_kind_wanted(given, hm_message_name(body->kind));
+           is_kind_wanted(invocation, hm_message_name(body->kind));
 }
 
-static void print_event(const struct hm_given *given, const struct hm_event *event)
+static void print_event(const struct hm_invocation *invocation, const struct hm_event *event)
 {
-    struct own *own = given->own;
+    struct own *own = invocation->own;
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
     bool is_new = hm_event_cursor_advance(&own->cursor, event);
@@ -298,42 +300,43 @@ static void print_event(const struct hm_given *given, const struct hm_event *eve
     }
     hm_message_make_plain(&body, &arena);
     /* Called for every event, because later events refer to its names and services. */
-    bool is_wanted = hm_event_hosts_wants(&own->hosts, event, &body, hm_given_option(given, 'H'),
-                                          hm_given_option(given, 'S'));
-    if (!is_new || !is_wanted || !is_selected(given, event, &body)) {
+    bool is_wanted =
+        hm_event_hosts_wants(&own->hosts, event, &body, hm_invocation_option(invocation, 'H'),
+                             hm_invocation_option(invocation, 'S'));
+    if (!is_new || !is_wanted || !is_selected(invocation, event, &body)) {
         return;
     }
-    if (wants_json(given)) {
-        deliver_json(given, hm_show_event(&own->hosts, event, &body));
+    if (wants_json(invocation)) {
+        deliver_json(invocation, hm_show_event(&own->hosts, event, &body));
     } else {
         print_line(&own->hosts, event, &body);
     }
-    save_state(given);
+    save_state(invocation);
 }
 
 /* ---- reading the log ---- */
 
 /* Replaces a broken connection. If the node is still down, the next request fails too. */
-static void reconnect_client(struct hm_given *given)
+static void reconnect_client(struct hm_invocation *invocation)
 {
-    struct own *own = given->own;
+    struct own *own = invocation->own;
     struct hm_control_client control;
     HM_LOCAL(hm_buf, error);
     own->is_caught_up = false;
-    if (hm_control_connect(given->client.socket, &control, &error) == HM_OK) {
-        hm_control_close(&given->client.control);
-        given->client.control = control;
+    if (hm_control_connect(invocation->client.socket, &control, &error) == HM_OK) {
+        hm_control_close(&invocation->client.control);
+        invocation->client.control = control;
     }
 }
 
 /* Like hm_client_answer. With --follow, a temporary failure instead sets `is_failing` and returns
  * EXIT_OK after a pause; the caller then ignores `reply` and tries again. */
-static int query_node(struct hm_given *given, const struct hm_message *query, uint32_t wait_ms,
-                      enum hm_message_kind want, struct hm_message *reply)
+static int query_node(struct hm_invocation *invocation, const struct hm_message *query,
+                      uint32_t wait_ms, enum hm_message_kind want, struct hm_message *reply)
 {
-    struct own *own = given->own;
-    struct hm_client *client = &given->client;
-    if (!hm_given_option(given, 'f')) {
+    struct own *own = invocation->own;
+    struct hm_client *client = &invocation->client;
+    if (!hm_invocation_option(invocation, 'f')) {
         return hm_client_answer(client, query, wait_ms, want, reply);
     }
     struct hm_bytes reason = {0};
@@ -362,7 +365,7 @@ static int query_node(struct hm_given *given, const struct hm_message *query, ui
         nanosleep(&(struct timespec){.tv_nsec = RETRY_MS * 1000000L}, NULL);
     }
     if (!is_answered) {
-        reconnect_client(given);
+        reconnect_client(invocation);
     }
     return EXIT_OK;
 }
@@ -370,21 +373,21 @@ static int query_node(struct hm_given *given, const struct hm_message *query, ui
 /* Fetches the names of members whose join events are no longer retained. Otherwise their IDs
  * would be printed. For --exec without a starting point, also skips the past events, so that a
  * restart does not repeat alerts. */
-static int learn_members(struct hm_given *given)
+static int learn_members(struct hm_invocation *invocation)
 {
-    struct own *own = given->own;
+    struct own *own = invocation->own;
     struct hm_message reply;
     struct hm_message query = HM_MSG(members_query, .all = true);
     do {
-        int code = query_node(given, &query, 0, HM_MSG_members_reply, &reply);
+        int code = query_node(invocation, &query, 0, HM_MSG_members_reply, &reply);
         if (code != EXIT_OK) {
             return code;
         }
     } while (own->is_failing);
     hm_event_hosts_note_members(&own->hosts, &reply.members_reply);
-    bool has_start =
-        own->cursor.index || hm_given_option(given, 'n') || hm_given_option(given, 's');
-    if (hm_given_option(given, 'x') && !has_start) {
+    bool has_start = own->cursor.index || hm_invocation_option(invocation, 'n') ||
+                     hm_invocation_option(invocation, 's');
+    if (hm_invocation_option(invocation, 'x') && !has_start) {
         own->cursor.index = reply.members_reply.index;
         own->cursor.epoch = reply.members_reply.epoch;
     }
@@ -399,9 +402,10 @@ static bool lacks_older(const struct own *own, const struct hm_events_reply *fir
 }
 
 /* Prints the new events of a page, and returns the index at which the next page starts. */
-static uint64_t print_page(const struct hm_given *given, const struct hm_events_reply *page)
+static uint64_t print_page(const struct hm_invocation *invocation,
+                           const struct hm_events_reply *page)
 {
-    struct own *own = given->own;
+    struct own *own = invocation->own;
     if (page->status == HM_COMPACTED && page->events_count == 0) {
         return 0; /* the control node lags behind, or its log was restored */
     }
@@ -410,11 +414,11 @@ static uint64_t print_page(const struct hm_given *given, const struct hm_events_
                     (unsigned long long)page->events[0].index);
     }
     for (uint32_t i = 0; i < page->events_count; i++) {
-        print_event(given, &page->events[i]);
+        print_event(invocation, &page->events[i]);
     }
     if (!own->is_caught_up && page->next > own->cursor.index && page->events_count < PAGE_EVENTS) {
         own->is_caught_up = true;
-        save_state(given);
+        save_state(invocation);
     }
     return page->next;
 }
@@ -422,28 +426,28 @@ static uint64_t print_page(const struct hm_given *given, const struct hm_events_
 /* Prints page by page; without --follow up to the newest event. Reading starts at the oldest event,
  * because earlier events provide the names and services of removed hosts. It starts there again
  * after a failure, because the log may have been restored. The cursor prevents duplicates. */
-static int print_pages(struct hm_given *given)
+static int print_pages(struct hm_invocation *invocation)
 {
-    struct own *own = given->own;
+    struct own *own = invocation->own;
     uint64_t from = 0;
-    bool follow = hm_given_option(given, 'f');
+    bool follow = hm_invocation_option(invocation, 'f');
     for (;;) {
         uint32_t wait_ms = own->watches_services ? WATCH_MS : follow ? FOLLOW_MS : 0;
         struct hm_message reply;
         struct hm_message query =
             HM_MSG(events_query, .from = from, .max_count = PAGE_EVENTS, .wait_ms = wait_ms);
-        int code = query_node(given, &query, wait_ms, HM_MSG_events_reply, &reply);
+        int code = query_node(invocation, &query, wait_ms, HM_MSG_events_reply, &reply);
         if (code != EXIT_OK) {
             return code;
         }
-        from = own->is_failing ? 0 : print_page(given, &reply.events_reply);
+        from = own->is_failing ? 0 : print_page(invocation, &reply.events_reply);
         bool is_done = !follow && reply.events_reply.events_count == 0;
         if (own->watches_services && own->is_caught_up && hm_now_ms() >= own->watch_at) {
             own->watch_at = hm_now_ms() + WATCH_MS / 2;
-            hm_service_watch_poll(&own->watch, &given->client, report_service, given);
+            hm_service_watch_poll(&own->watch, &invocation->client, report_service, invocation);
         }
         if (own->is_unsaved && own->is_caught_up && hm_now_ms() >= own->save_at) {
-            save_state(given);
+            save_state(invocation);
         }
         fflush(stdout);
         if (ferror(stdout) || is_done) {
@@ -452,20 +456,20 @@ static int print_pages(struct hm_given *given)
     }
 }
 
-static int run_events(struct hm_given *given)
+static int run_events(struct hm_invocation *invocation)
 {
     HM_LOCAL(hm_loader, loader);
     /* Not printed: the records of a module that fails to load are shown without values. */
     HM_LOCAL(hm_buf, complaints);
-    struct own *own = given->own;
+    struct own *own = invocation->own;
     hm_loader_add_defaults(&loader);
     hm_loader_control_sides(&loader, &own->control_sides, &complaints);
     own->hosts.control_sides = &own->control_sides;
-    int code = load_state(given) ? learn_members(given) : EXIT_FAILED;
+    int code = load_state(invocation) ? learn_members(invocation) : EXIT_FAILED;
     if (code == EXIT_OK) {
         /* A wrong path is reported immediately, but a full disk must not stop the alerts. */
-        enum hm_status status = save_state(given);
-        code = status == HM_OK || status == HM_NO_SPACE ? print_pages(given) : EXIT_FAILED;
+        enum hm_status status = save_state(invocation);
+        code = status == HM_OK || status == HM_NO_SPACE ? print_pages(invocation) : EXIT_FAILED;
     }
     hm_service_watch_fini(&own->watch);
     hm_event_hosts_fini(&own->hosts);

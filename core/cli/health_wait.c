@@ -14,9 +14,9 @@
 #define POLL_MS         250
 #define CONNECT_MS      1000
 
-void hm_health_wait_check_option(const struct hm_given *given, struct argp_state *state)
+void hm_health_wait_check_option(const struct hm_invocation *invocation, struct argp_state *state)
 {
-    const char *time = hm_given_option(given, HM_KEY_WAIT_HEALTHY);
+    const char *time = hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY);
     if (time && *time) {
         (void)hm_option_duration(state, time, "--wait-healthy");
     }
@@ -114,13 +114,13 @@ static struct hm_change_instance selector_of(const struct hm_message *request,
 /* Polls until `reply` is OK and the instances are ready, or until `deadline`. The request is
  * repeated to obtain the confirmation of all nodes, but only while the instances are ready, so that
  * the wait does not undo a drain or withdrawal. Returns the exit code of a failed request. */
-static int await_traffic(struct hm_given *given, const struct hm_message *request, hm_ms deadline,
-                         struct hm_message *reply)
+static int await_traffic(struct hm_invocation *invocation, const struct hm_message *request,
+                         hm_ms deadline, struct hm_message *reply)
 {
     HM_LOCAL(hm_buf, reason);
     const struct hm_change_instance selector = selector_of(request, reply);
     struct hm_change_report *report = &reply->change_report;
-    bool ready = are_instances_ready(&given->client, &selector, &reason);
+    bool ready = are_instances_ready(&invocation->client, &selector, &reason);
     if (ready && status_of(reply) == HM_OK) {
         return EXIT_OK;
     }
@@ -130,33 +130,33 @@ static int await_traffic(struct hm_given *given, const struct hm_message *reques
     }
     while (is_accepted(reply) && !(ready && status_of(reply) == HM_OK) && hm_now_ms() < deadline) {
         (void)poll(NULL, 0, POLL_MS);
-        ready = are_instances_ready(&given->client, &selector, &reason);
-        int code = ready ? hm_change_send(given, request, reply) : EXIT_OK;
+        ready = are_instances_ready(&invocation->client, &selector, &reason);
+        int code = ready ? hm_change_send(invocation, request, reply) : EXIT_OK;
         if (code != EXIT_OK) {
             return code;
         }
     }
     if (!ready && status_of(reply) == HM_OK) {
         report->status = HM_NOT_READY;
-        report->reason = hm_arena_copy(&given->client.arena, hm_buf_view(&reason));
+        report->reason = hm_arena_copy(&invocation->client.arena, hm_buf_view(&reason));
     }
     return EXIT_OK;
 }
 
-int hm_health_wait_and_print(struct hm_given *given, const struct hm_message *request,
+int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_message *request,
                              struct hm_message *reply, const char *subject, const char *what)
 {
-    const char *time = hm_given_option(given, HM_KEY_WAIT_HEALTHY);
+    const char *time = hm_invocation_option(invocation, HM_KEY_WAIT_HEALTHY);
     if (!time || !is_accepted(reply)) {
-        return hm_change_print(given, request, reply, subject, what);
+        return hm_change_print(invocation, request, reply, subject, what);
     }
     uint32_t wait_ms = WAIT_MS_DEFAULT;
     if (*time) {
         (void)hm_read_duration(time, &wait_ms);
     }
-    int code = await_traffic(given, request, hm_now_ms() + wait_ms, reply);
+    int code = await_traffic(invocation, request, hm_now_ms() + wait_ms, reply);
     if (code == EXIT_OK) {
-        code = hm_change_print(given, request, reply, subject, what);
+        code = hm_change_print(invocation, request, reply, subject, what);
     }
     if (code == EXIT_OK && status_of(reply) != HM_OK) {
         hm_complain("--wait-healthy timed out after %g s. The change remains in effect; run "

@@ -14,10 +14,10 @@
 
 /* For the `check` function of a command with the option: exits with a usage error if TIME is
  * invalid. */
-void hm_health_wait_check_option(const struct hm_given *given, struct argp_state *state);
+void hm_health_wait_check_option(const struct hm_invocation *invocation, struct argp_state *state);
 
 /* Like hm_change_print, for a command with the option. If the option was given, first waits until
  * the instances of `request` receive traffic, and replaces `reply` with the final response.
  * Returns the exit code. */
-int hm_health_wait_and_print(struct hm_given *given, const struct hm_message *request,
+int hm_health_wait_and_print(struct hm_invocation *invocation, const struct hm_message *request,
                              struct hm_message *reply, const char *subject, const char *what);

@@ -52,14 +52,14 @@ static const struct argp_option create_options[] = {
     {0},
 };
 
-static void add_roles(struct hm_token_wish *wish, struct argp_state *state, char *text)
+static void add_roles(struct hm_token_spec *spec, struct argp_state *state, char *text)
 {
     char *rest = text;
     for (char *role; (role = strsep(&rest, ",")) != NULL;) {
-        if (wish->role_count == HM_TOKEN_ROLES_MAX) {
+        if (spec->role_count == HM_TOKEN_ROLES_MAX) {
             argp_error(state, "a token has at most %u roles", ROLES_SENT);
         }
-        wish->roles[wish->role_count++].name = hm_option_name(state, role, "a role");
+        spec->roles[spec->role_count++].name = hm_option_name(state, role, "a role");
         HM_LOCAL(hm_buf, hint);
         /* Only a warning, because the new machine may have the module. */
         if (!hm_role_is_known(role, &hint)) {
@@ -69,55 +69,55 @@ static void add_roles(struct hm_token_wish *wish, struct argp_state *state, char
     }
 }
 
-static void parse_create_option(struct hm_given *given, int key, char *text,
+static void parse_create_option(struct hm_invocation *invocation, int key, char *text,
                                 struct argp_state *state)
 {
-    struct hm_token_wish *wish = given->own;
+    struct hm_token_spec *spec = invocation->own;
     switch (key) {
     case 'u':
-        wish->is_unlimited = strcmp(text, "unlimited") == 0;
-        if (!wish->is_unlimited) {
-            wish->uses = (uint32_t)hm_option_number(state, text, "--uses", 1, UINT32_MAX);
+        spec->is_unlimited = strcmp(text, "unlimited") == 0;
+        if (!spec->is_unlimited) {
+            spec->uses = (uint32_t)hm_option_number(state, text, "--uses", 1, UINT32_MAX);
         }
         break;
     case 'e':
-        if (!hm_duration_read(text, true, &wish->lasts_ms) || wish->lasts_ms == 0) {
+        if (!hm_duration_read(text, true, &spec->lasts_ms) || spec->lasts_ms == 0) {
             argp_error(state, "--expires must be a duration such as 12h or 7d, not '%s'", text);
         }
         break;
     case 'r':
-        add_roles(wish, state, text);
+        add_roles(spec, state, text);
         break;
     case KEY_NAME:
-        wish->name = hm_option_name(state, text, "a node");
+        spec->name = hm_option_name(state, text, "a node");
         break;
     case KEY_EPHEMERAL:
-        wish->is_ephemeral = true;
+        spec->is_ephemeral = true;
         break;
     }
 }
 
 /* Fills in the defaults and validates the terms, printing any error. Times are relative to 0. */
-static bool choose_terms(const struct hm_token_wish *wish, bool offline, struct hm_token_terms *out)
+static bool choose_terms(const struct hm_token_spec *spec, bool offline, struct hm_token_terms *out)
 {
     struct hm_label host = {hm_name_of(HM_ROLE_HOST)};
     bool is_unlimited =
-        wish->is_unlimited || (wish->uses == 0 && (offline || wish->is_ephemeral) &&
-                               !hm_roles_have(wish->roles, wish->role_count, "control"));
+        spec->is_unlimited || (spec->uses == 0 && (offline || spec->is_ephemeral) &&
+                               !hm_roles_have(spec->roles, spec->role_count, "control"));
     uint64_t default_ms = offline ? HM_STATE_TOKEN_YEAR_MS : HM_TOKEN_DAY_MS;
-    *out = (struct hm_token_terms){.uses = is_unlimited ? 0 : hm_max(wish->uses, 1u),
-                                   .until_ms = wish->lasts_ms ? wish->lasts_ms : default_ms,
-                                   .name = wish->name,
-                                   .ephemeral = wish->is_ephemeral,
-                                   .roles = (struct hm_label *)wish->roles,
-                                   .roles_count = wish->role_count};
+    *out = (struct hm_token_terms){.uses = is_unlimited ? 0 : hm_max(spec->uses, 1u),
+                                   .until_ms = spec->lasts_ms ? spec->lasts_ms : default_ms,
+                                   .name = spec->name,
+                                   .ephemeral = spec->is_ephemeral,
+                                   .roles = (struct hm_label *)spec->roles,
+                                   .roles_count = spec->role_count};
     struct hm_token_terms checked = *out;
     if (!offline && checked.roles_count == 0) { /* the cluster fills in the default roles */
         checked.roles = &host;
         checked.roles_count = 1;
     }
     const char *fault =
-        wish->role_count > ROLES_SENT
+        spec->role_count > ROLES_SENT
             ? "a token has at most 8 roles. Add the others later with `hivemind allow`"
             : hm_token_terms_fault(&checked, offline);
     if (fault) {
@@ -141,13 +141,13 @@ static void generate_seed(struct hm_token *token)
     } while (get_token_id(token) == 0); /* 0 means "no token" */
 }
 
-int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_wish *wish,
+int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_spec *spec,
                           struct hm_made_token *out)
 {
     struct hm_token_terms terms;
     struct hm_token random;
     struct hm_token token;
-    if (!choose_terms(wish, true, &terms)) {
+    if (!choose_terms(spec, true, &terms)) {
         return EXIT_USAGE;
     }
     terms.issued_ms = hm_wall_ms();
@@ -161,14 +161,14 @@ int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_
     return EXIT_OK;
 }
 
-int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
+int hm_token_make(struct hm_client *client, const struct hm_token_spec *spec,
                   struct hm_made_token *out)
 {
     struct hm_token_terms terms;
     struct hm_token token = {.certificate_size = 0};
     struct hm_message reply;
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
-    if (!choose_terms(wish, false, &terms)) {
+    if (!choose_terms(spec, false, &terms)) {
         return EXIT_USAGE;
     }
     generate_seed(&token);
@@ -197,40 +197,40 @@ int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
     return code;
 }
 
-static int sign_token(const char *root_file, const struct hm_token_wish *wish,
+static int sign_token(const char *root_file, const struct hm_token_spec *spec,
                       struct hm_made_token *out)
 {
     HM_LOCAL(hm_root_key, root);
     struct hm_buf error = {0};
     return hm_went_well(hm_key_file_read_root(root_file, &root, &error), &error)
-               ? hm_token_make_offline(&root, wish, out)
+               ? hm_token_make_offline(&root, spec, out)
                : EXIT_FAILED;
 }
 
-void hm_token_copy_roles(struct hm_token_wish *wish, const char *name,
+void hm_token_copy_roles(struct hm_token_spec *spec, const char *name,
                          const struct hm_member *member)
 {
     char nginx[HM_NAME_MAX + 8];
     snprintf(nginx, sizeof nginx, "%s-nginx", name);
     if (strcasecmp(member->name.text, nginx) == 0) {
-        wish->nginx |= hm_member_has_role(member, "nginx");
+        spec->nginx |= hm_member_has_role(member, "nginx");
     } else if (strcasecmp(member->name.text, name) == 0) {
-        wish->like = member->id;
-        wish->role_count = hm_min(member->roles_count, HM_TOKEN_ROLES_MAX - 1);
-        memcpy(wish->roles, member->roles, wish->role_count * sizeof *wish->roles);
+        spec->like = member->id;
+        spec->role_count = hm_min(member->roles_count, HM_TOKEN_ROLES_MAX - 1);
+        memcpy(spec->roles, member->roles, spec->role_count * sizeof *spec->roles);
     }
 }
 
 /* Scans the retained events. Without `config`, extracts the roles of machine `name`. Otherwise
  * `config` receives the last host config of the member whose roles were extracted. */
-static int read_events(struct hm_given *given, const char *name, struct hm_buf *config)
+static int read_events(struct hm_invocation *invocation, const char *name, struct hm_buf *config)
 {
-    struct hm_token_wish *wish = given->own;
+    struct hm_token_spec *spec = invocation->own;
     struct hm_message reply;
     struct hm_message query = HM_MSG(events_query, .max_count = PAGE_EVENTS);
     int code;
-    while ((code = hm_client_request(&given->client, &query, 0, HM_MSG_events_reply, &reply)) ==
-               EXIT_OK &&
+    while ((code = hm_client_request(&invocation->client, &query, 0, HM_MSG_events_reply,
+                                     &reply)) == EXIT_OK &&
            reply.events_reply.events_count > 0) {
         HM_EACH(reply.events_reply.events, reply.events_reply.events_count, event) {
             HM_LOCAL(hm_arena, arena);
@@ -240,9 +240,9 @@ static int read_events(struct hm_given *given, const char *name, struct hm_buf *
                 continue;
             }
             if (!config && hm_event_member(&body)) {
-                hm_token_copy_roles(wish, name, hm_event_member(&body));
+                hm_token_copy_roles(spec, name, hm_event_member(&body));
             } else if (config && body.kind == HM_MSG_host_changed &&
-                       hm_id_equal(&state->host, &wish->like)) {
+                       hm_id_equal(&state->host, &spec->like)) {
                 hm_buf_clear(config);
                 hm_buf_append(config, state->config.data, state->config.size);
             }
@@ -253,30 +253,31 @@ static int read_events(struct hm_given *given, const char *name, struct hm_buf *
 }
 
 /* Finds a machine's roles in the member list or, for a former member, in the events. */
-static int find_roles(struct hm_given *given, const char *name, struct hm_token_wish *wish)
+static int find_roles(struct hm_invocation *invocation, const char *name,
+                      struct hm_token_spec *spec)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(members_query, .all = true);
-    int code = hm_client_request(&given->client, &query, 0, HM_MSG_members_reply, &reply);
+    int code = hm_client_request(&invocation->client, &query, 0, HM_MSG_members_reply, &reply);
     for (uint32_t i = 0; code == EXIT_OK && i < reply.members_reply.members_count; i++) {
-        hm_token_copy_roles(wish, name, &reply.members_reply.members[i].member);
+        hm_token_copy_roles(spec, name, &reply.members_reply.members[i].member);
     }
-    if (code == EXIT_OK && wish->role_count == 0) {
-        code = read_events(given, name, NULL);
+    if (code == EXIT_OK && spec->role_count == 0) {
+        code = read_events(invocation, name, NULL);
     }
-    if (code == EXIT_OK && wish->role_count == 0) {
+    if (code == EXIT_OK && spec->role_count == 0) {
         hm_complain("cannot find the roles of %s in the recent events. Specify them with --roles",
                     name);
         code = EXIT_NOT_FOUND;
     }
-    if (wish->nginx) {
-        wish->roles[wish->role_count++].name = hm_name_of("nginx");
+    if (spec->nginx) {
+        spec->roles[spec->role_count++].name = hm_name_of("nginx");
     }
     if (code != EXIT_OK) {
         return code;
     }
     HM_LOCAL(hm_buf, roles); /* printed, because an offline nginx node is not found */
-    HM_EACH(wish->roles, wish->role_count, role) {
+    HM_EACH(spec->roles, spec->role_count, role) {
         hm_buf_printf(&roles, "%s%s", roles.size ? "," : "", role->name.text);
     }
     hm_complain("--like %s means --roles %s", name, hm_buf_text(&roles));
@@ -324,10 +325,11 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
 }
 
 /* Appends the commands for the instances that a member has in the state. */
-static void put_instances(struct hm_given *given, const struct hm_id *host, struct hm_buf *lines)
+static void put_instances(struct hm_invocation *invocation, const struct hm_id *host,
+                          struct hm_buf *lines)
 {
     struct hm_message reply;
-    if (hm_client_request(&given->client, &HM_MSG(instances_query), 0, HM_MSG_instances_reply,
+    if (hm_client_request(&invocation->client, &HM_MSG(instances_query), 0, HM_MSG_instances_reply,
                           &reply) != EXIT_OK) {
         return;
     }
@@ -349,20 +351,20 @@ static void put_instances(struct hm_given *given, const struct hm_id *host, stru
 
 /* Prints the commands that announce the machine's services, for the operator to run once the
  * applications are installed on its replacement. */
-static void print_services(struct hm_given *given, const char *name)
+static void print_services(struct hm_invocation *invocation, const char *name)
 {
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, lines);
     HM_LOCAL(hm_arena, arena);
     struct hm_message config;
     /* Prefer the config from the events, which shows which services have configured checks. */
-    if (read_events(given, name, &bytes) == EXIT_OK &&
+    if (read_events(invocation, name, &bytes) == EXIT_OK &&
         hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_host_config, &arena, &config) == HM_OK) {
         HM_EACH(config.host_config.services, config.host_config.services_count, service) {
             put_announce(service, &lines);
         }
     } else {
-        put_instances(given, &((struct hm_token_wish *)given->own)->like, &lines);
+        put_instances(invocation, &((struct hm_token_spec *)invocation->own)->like, &lines);
         hm_complain(
             lines.size
                 ? "the commands below lack any health checks from the configuration files of %s"
@@ -377,7 +379,8 @@ static void print_services(struct hm_given *given, const char *name)
 }
 
 /* Prints the configuration that a role of the machine has only in local files. */
-static void print_local_config(struct hm_given *given, const char *name, const struct hm_name *role)
+static void print_local_config(struct hm_invocation *invocation, const char *name,
+                               const struct hm_name *role)
 {
     HM_LOCAL(hm_buf, body);
     HM_LOCAL(hm_buf, query);
@@ -388,7 +391,7 @@ static void print_local_config(struct hm_given *given, const char *name, const s
     hm_message_encode(&query, &HM_MSG(leader_query, .role = *role, .body = hm_buf_view(&body)));
     const struct hm_message request =
         HM_MSG(log_query, .name = hm_name_of("events"), .data = hm_buf_view(&query));
-    if (hm_client_answer(&given->client, &request, 0, HM_MSG_answer, &reply) != EXIT_OK ||
+    if (hm_client_answer(&invocation->client, &request, 0, HM_MSG_answer, &reply) != EXIT_OK ||
         reply.answer.data.size == 0) {
         return;
     }
@@ -401,28 +404,29 @@ static void print_local_config(struct hm_given *given, const char *name, const s
     }
 }
 
-static int run_create(struct hm_given *given)
+static int run_create(struct hm_invocation *invocation)
 {
     struct hm_made_token made;
-    const struct hm_token_wish *wish = given->own;
-    const char *like = hm_given_option(given, 'l');
-    const char *root = hm_given_option(given, KEY_ROOT);
-    if (like && (wish->role_count || root)) {
+    const struct hm_token_spec *spec = invocation->own;
+    const char *like = hm_invocation_option(invocation, 'l');
+    const char *root = hm_invocation_option(invocation, KEY_ROOT);
+    if (like && (spec->role_count || root)) {
         hm_complain("cannot combine --like with --roles or --root");
         return EXIT_USAGE;
     }
-    if (root && wish->role_count == 0) {
+    if (root && spec->role_count == 0) {
         hm_complain("--root requires --roles, for example --roles host");
         return EXIT_USAGE;
     }
-    int code = like ? find_roles(given, like, given->own) : EXIT_OK;
+    int code = like ? find_roles(invocation, like, invocation->own) : EXIT_OK;
     if (code == EXIT_OK) {
-        code = root ? sign_token(root, wish, &made) : hm_token_make(&given->client, wish, &made);
+        code =
+            root ? sign_token(root, spec, &made) : hm_token_make(&invocation->client, spec, &made);
     }
     if (code != EXIT_OK) {
         return code;
     }
-    if (given->options.json) {
+    if (invocation->options.json) {
         hm_json_print(json_pack("{s:o, s:s, s:I}", "id", json_sprintf("%08x", made.id), "token",
                                 made.text, "index", (json_int_t)made.index));
     } else {
@@ -435,11 +439,11 @@ static int run_create(struct hm_given *given)
             "`advertise: IP` in its configuration and restart it");
     }
     hm_wipe(&made, sizeof made);
-    HM_EACH(wish->roles, like ? wish->role_count : 0, role) {
-        print_local_config(given, like, &role->name);
+    HM_EACH(spec->roles, like ? spec->role_count : 0, role) {
+        print_local_config(invocation, like, &role->name);
     }
-    if (like && HM_FIND(wish->roles, wish->role_count, role, hm_name_is(&role->name, "host"))) {
-        print_services(given, like);
+    if (like && HM_FIND(spec->roles, spec->role_count, role, hm_name_is(&role->name, "host"))) {
+        print_services(invocation, like);
     }
     return EXIT_OK;
 }
@@ -455,16 +459,16 @@ static const struct hm_command create = {
         "`token_file`, and cannot fetch the cluster key. A token with role control has one use.",
     .alone_with = KEY_ROOT,
     .options = create_options,
-    .context_bytes = sizeof(struct hm_token_wish),
+    .context_bytes = sizeof(struct hm_token_spec),
     .option = parse_create_option,
     .run = run_create,
 };
 
 /* ---- list ---- */
 
-static int run_list(struct hm_given *given)
+static int run_list(struct hm_invocation *invocation)
 {
-    return hm_client_show(given, &HM_MSG(tokens_query), 0, HM_MSG_tokens_reply);
+    return hm_client_show(invocation, &HM_MSG(tokens_query), 0, HM_MSG_tokens_reply);
 }
 
 static const struct hm_command list = {
@@ -502,29 +506,29 @@ static bool identify_token(const char *argument, struct hm_arena *arena,
     return true;
 }
 
-static int run_revoke(struct hm_given *given)
+static int run_revoke(struct hm_invocation *invocation)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message reply;
     struct hm_message request =
-        HM_MSG(token_change, .revoke = true, .timeout_ms = given->options.timeout_ms);
-    if (!identify_token(given->words[0], &arena, &request.token_change)) {
+        HM_MSG(token_change, .revoke = true, .timeout_ms = invocation->options.timeout_ms);
+    if (!identify_token(invocation->words[0], &arena, &request.token_change)) {
         return EXIT_USAGE;
     }
     uint32_t id = request.token_change.token;
-    bool with_members = hm_given_option(given, KEY_MEMBERS) != NULL;
-    given->client.unsaid = HM_NOT_FOUND;
-    int code = hm_client_answer(&given->client, &request, given->options.timeout_ms, HM_MSG_answer,
-                                &reply);
+    bool with_members = hm_invocation_option(invocation, KEY_MEMBERS) != NULL;
+    invocation->client.unsaid = HM_NOT_FOUND;
+    int code = hm_client_answer(&invocation->client, &request, invocation->options.timeout_ms,
+                                HM_MSG_answer, &reply);
     if (with_members && id && (code == EXIT_OK || code == EXIT_NOT_FOUND)) {
         /* Members remain after the record of their token is gone. */
-        return hm_revoke_members_of(given, id);
+        return hm_revoke_members_of(invocation, id);
     }
     if (code == EXIT_NOT_FOUND) {
         hm_complain("token %08x not found. To revoke an offline token that was never used, specify "
                     "its file",
                     id);
-    } else if (code == EXIT_OK && given->options.json) {
+    } else if (code == EXIT_OK && invocation->options.json) {
         hm_json_print_index(reply.answer.index);
     } else if (code == EXIT_OK) {
         printf("Revoked token %08x. Machines that joined with it remain authorized.\n", id);

@@ -10,7 +10,7 @@
 /* Properties of a new token. All zero: one machine, within 24 hours, with the default roles. An
  * offline token is valid for a year by default. Offline and ephemeral tokens have unlimited uses by
  * default, unless they give role control. */
-struct hm_token_wish {
+struct hm_token_spec {
     uint32_t uses;
     bool is_unlimited;
     bool is_ephemeral;
@@ -31,16 +31,16 @@ struct hm_made_token {
 
 /* Copies the roles of `member` if it is the machine `name` or that machine's nginx node. A later
  * member with the same name replaces an earlier one. */
-void hm_token_copy_roles(struct hm_token_wish *wish, const char *name,
+void hm_token_copy_roles(struct hm_token_spec *spec, const char *name,
                          const struct hm_member *member);
 /* Creates a token through the node; only root and the node's user may. Returns EXIT_OK, or the exit
  * code after printing the reason. */
-int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
+int hm_token_make(struct hm_client *client, const struct hm_token_spec *spec,
                   struct hm_made_token *out);
 /* Creates an offline token, signed with the root key. Returns an exit code, like
  * hm_token_make(). */
-int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_wish *wish,
+int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_spec *spec,
                           struct hm_made_token *out);
 /* Revokes all machines that a token admitted, and prints the result (authorization_commands.c).
  * Returns the exit code. */
-int hm_revoke_members_of(struct hm_given *given, uint32_t token);
+int hm_revoke_members_of(struct hm_invocation *invocation, uint32_t token);

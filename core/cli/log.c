@@ -6,9 +6,9 @@
 
 #define ROLE_PREFIX "role."
 
-void hm_log_check(struct hm_given *given, struct argp_state *state)
+void hm_log_check(struct hm_invocation *invocation, struct argp_state *state)
 {
-    const char *word = given->words[0];
+    const char *word = invocation->words[0];
     struct hm_name name;
     size_t prefix =
         strncmp(word, ROLE_PREFIX, sizeof ROLE_PREFIX - 1) == 0 ? sizeof ROLE_PREFIX - 1 : 0;
@@ -21,26 +21,27 @@ void hm_log_check(struct hm_given *given, struct argp_state *state)
     }
 }
 
-void hm_log_print_answer(const struct hm_given *given, const struct hm_answer *answer,
+void hm_log_print_answer(const struct hm_invocation *invocation, const struct hm_answer *answer,
                          const char *what)
 {
-    if (given->options.json) {
-        hm_json_print(json_pack("{s:s, s:I, s:o}", "log", given->words[0], "index",
+    if (invocation->options.json) {
+        hm_json_print(json_pack("{s:s, s:I, s:o}", "log", invocation->words[0], "index",
                                 (json_int_t)answer->index, "text", hm_json_text(answer->reason)));
     } else if (answer->reason.size) {
         printf("%.*s\n", HM_TEXT(answer->reason));
     } else {
-        printf("log %s %s\n", given->words[0], what);
+        printf("log %s %s\n", invocation->words[0], what);
     }
 }
 
-static int change_and_report(struct hm_given *given, const struct hm_message *request,
+static int change_and_report(struct hm_invocation *invocation, const struct hm_message *request,
                              const char *what)
 {
     struct hm_message reply;
-    int code = hm_client_answer(&given->client, request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
+    int code =
+        hm_client_answer(&invocation->client, request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
     if (code == EXIT_OK) {
-        hm_log_print_answer(given, &reply.answer, what);
+        hm_log_print_answer(invocation, &reply.answer, what);
     }
     return code;
 }
@@ -56,13 +57,13 @@ static const struct argp_option create_options[] = {
     {0},
 };
 
-static void check_create(struct hm_given *given, struct argp_state *state)
+static void check_create(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct hm_log_create *create = given->own;
-    const char *entries = hm_given_option(given, KEY_KEEP);
-    const char *bytes = hm_given_option(given, KEY_BYTES);
-    hm_log_check(given, state);
-    create->name = hm_name_of(given->words[0]);
+    struct hm_log_create *create = invocation->own;
+    const char *entries = hm_invocation_option(invocation, KEY_KEEP);
+    const char *bytes = hm_invocation_option(invocation, KEY_BYTES);
+    hm_log_check(invocation, state);
+    create->name = hm_name_of(invocation->words[0]);
     if (entries) {
         create->keep_entries = (uint32_t)hm_option_number(state, entries, "--keep", 1, 131072);
     }
@@ -71,11 +72,11 @@ static void check_create(struct hm_given *given, struct argp_state *state)
     }
 }
 
-static int run_create(struct hm_given *given)
+static int run_create(struct hm_invocation *invocation)
 {
-    const struct hm_log_create *create = given->own;
+    const struct hm_log_create *create = invocation->own;
     struct hm_message request = {.kind = HM_MSG_log_create, .log_create = *create};
-    return change_and_report(given, &request, "is ready");
+    return change_and_report(invocation, &request, "is ready");
 }
 
 static const struct hm_command create = {
@@ -90,12 +91,13 @@ static const struct hm_command create = {
 };
 
 /* Deletes a log by its id, so that a log that is created with the same name meanwhile is safe. */
-static int run_delete(struct hm_given *given)
+static int run_delete(struct hm_invocation *invocation)
 {
     struct hm_message reply;
     struct hm_message list = HM_MSG(log_list);
-    struct hm_message request = HM_MSG(log_delete, .name = hm_name_of(given->words[0]));
-    int code = hm_client_request(&given->client, &list, HM_LOG_NODE_MS, HM_MSG_log_listed, &reply);
+    struct hm_message request = HM_MSG(log_delete, .name = hm_name_of(invocation->words[0]));
+    int code =
+        hm_client_request(&invocation->client, &list, HM_LOG_NODE_MS, HM_MSG_log_listed, &reply);
     if (code != EXIT_OK) {
         return code;
     }
@@ -103,7 +105,7 @@ static int run_delete(struct hm_given *given)
         HM_FIND(reply.log_listed.logs, reply.log_listed.logs_count, one,
                 hm_name_equal_nocase(&one->name, &request.log_delete.name));
     request.log_delete.log = log ? log->id : 0;
-    return change_and_report(given, &request, "is deleted");
+    return change_and_report(invocation, &request, "is deleted");
 }
 
 static const struct hm_command delete = {
@@ -117,15 +119,15 @@ static const struct hm_command delete = {
 
 /* ---- members and snapshots ---- */
 
-static void check_change(struct hm_given *given, struct argp_state *state)
+static void check_change(struct hm_invocation *invocation, struct argp_state *state)
 {
-    hm_log_check(given, state);
-    if (given->words[1]) {
-        hm_option_name(state, given->words[1], "the node name");
+    hm_log_check(invocation, state);
+    if (invocation->words[1]) {
+        hm_option_name(state, invocation->words[1], "the node name");
     }
 }
 
-static int run_change(struct hm_given *given);
+static int run_change(struct hm_invocation *invocation);
 
 #define CHANGE(name_, words_, help_, example_)                                                     \
     {                                                                                              \
@@ -145,17 +147,17 @@ static const struct hm_command changes[] = {
     [HM_LOG_CHANGE_SNAPSHOT] = CHANGE("snapshot", "NAME", "take a snapshot of a log now", "audit"),
 };
 
-static int run_change(struct hm_given *given)
+static int run_change(struct hm_invocation *invocation)
 {
     static const char *const outcomes[] = {"is now replicated on ", "is no longer replicated on ",
                                            "is changing its leader", "has a new snapshot"};
-    const char *node = given->words[1];
-    uint8_t what = (uint8_t)(given->command - changes);
+    const char *node = invocation->words[1];
+    uint8_t what = (uint8_t)(invocation->command - changes);
     char text[HM_NAME_MAX + 32];
-    struct hm_message request = HM_MSG(log_change, .name = hm_name_of(given->words[0]),
+    struct hm_message request = HM_MSG(log_change, .name = hm_name_of(invocation->words[0]),
                                        .what = what, .node = hm_name_of(node ? node : ""));
     snprintf(text, sizeof text, "%s%s", outcomes[what], what <= HM_LOG_CHANGE_REMOVE ? node : "");
-    return change_and_report(given, &request, text);
+    return change_and_report(invocation, &request, text);
 }
 
 /* ---- the group ---- */

@@ -7,10 +7,10 @@
 #define HM_LOG_NODE_MS 2000u
 
 /* Checks the first argument: the name of a log, or role.NAME for the log of a role. */
-void hm_log_check(struct hm_given *given, struct argp_state *state);
+void hm_log_check(struct hm_invocation *invocation, struct argp_state *state);
 /* Prints the answer to a change or an append: the node's text, or if it is empty "log NAME" and
  * `what`. */
-void hm_log_print_answer(const struct hm_given *given, const struct hm_answer *answer,
+void hm_log_print_answer(const struct hm_invocation *invocation, const struct hm_answer *answer,
                          const char *what);
 
 /* ---- log_append.c ---- */

@@ -32,19 +32,19 @@ static bool parse_session(const char *text, struct hm_id *out)
            size == sizeof out->bytes;
 }
 
-static const char *data_of(const struct hm_given *given)
+static const char *data_of(const struct hm_invocation *invocation)
 {
-    return given->words[1] ? given->words[1] : "-";
+    return invocation->words[1] ? invocation->words[1] : "-";
 }
 
-static void check_append(struct hm_given *given, struct argp_state *state)
+static void check_append(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct hm_log_write *write = given->own;
-    const char *session = hm_given_option(given, KEY_SESSION);
-    const char *seq = hm_given_option(given, KEY_SEQ);
-    hm_log_check(given, state);
-    hm_check_trim(given, state, data_of(given));
-    write->name = hm_name_of(given->words[0]);
+    struct hm_log_write *write = invocation->own;
+    const char *session = hm_invocation_option(invocation, KEY_SESSION);
+    const char *seq = hm_invocation_option(invocation, KEY_SEQ);
+    hm_log_check(invocation, state);
+    hm_check_trim(invocation, state, data_of(invocation));
+    write->name = hm_name_of(invocation->words[0]);
     if (!session != !seq) {
         argp_error(state, "--session and --seq must be used together. Create a session with "
                           "`hivemind log session`, and number its entries from 1 with --seq");
@@ -57,19 +57,20 @@ static void check_append(struct hm_given *given, struct argp_state *state)
     }
 }
 
-static int run_append(struct hm_given *given)
+static int run_append(struct hm_invocation *invocation)
 {
-    const struct hm_log_write *write = given->own;
+    const struct hm_log_write *write = invocation->own;
     struct hm_message request = {.kind = HM_MSG_log_write, .log_write = *write};
     struct hm_message reply;
     HM_LOCAL(hm_buf, input);
-    int code =
-        hm_given_data(given, data_of(given), DATA_BYTES_MAX, &input, &request.log_write.data);
+    int code = hm_invocation_read_data(invocation, data_of(invocation), DATA_BYTES_MAX, &input,
+                                       &request.log_write.data);
     if (code == EXIT_OK) {
-        code = hm_client_answer(&given->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
+        code =
+            hm_client_answer(&invocation->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
     }
-    if (code == EXIT_OK && given->options.json) {
-        hm_log_print_answer(given, &reply.answer, "");
+    if (code == EXIT_OK && invocation->options.json) {
+        hm_log_print_answer(invocation, &reply.answer, "");
     } else if (code == EXIT_OK) {
         printf("%llu\n", (unsigned long long)reply.answer.index);
     }
@@ -95,21 +96,22 @@ const struct hm_command hm_command_log_append = {
 
 /* Asks the log's leader for the time of the log, in Unix milliseconds. `ms` is unchanged if the
  * leader's release does not support this. Returns the exit code. */
-static int query_log_time(struct hm_given *given, uint64_t *ms)
+static int query_log_time(struct hm_invocation *invocation, uint64_t *ms)
 {
     HM_LOCAL(hm_buf, question);
     struct hm_message reply;
     struct hm_message clock;
-    struct hm_message request = HM_MSG(log_query, .name = hm_name_of(given->words[0]));
+    struct hm_message request = HM_MSG(log_query, .name = hm_name_of(invocation->words[0]));
     hm_message_encode(&question, &HM_MSG(log_clock, .words = hm_bytes_of_text(HM_LOG_CLOCK_TEXT)));
     request.log_query.data = hm_buf_view(&question);
-    int code = hm_client_request(&given->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
+    int code =
+        hm_client_request(&invocation->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, &reply);
     if (code != EXIT_OK) {
         return code;
     }
     if (reply.answer.status == HM_OK &&
-        hm_message_decode_only(reply.answer.data, HM_MSG_log_clock, &given->client.arena, &clock) ==
-            HM_OK) {
+        hm_message_decode_only(reply.answer.data, HM_MSG_log_clock, &invocation->client.arena,
+                               &clock) == HM_OK) {
         *ms = clock.log_clock.time_ms;
     } else if (reply.answer.status != HM_OK && reply.answer.status != HM_BAD_ARGUMENT) {
         code = hm_complain_status(reply.answer.status, reply.answer.reason);
@@ -117,11 +119,11 @@ static int query_log_time(struct hm_given *given, uint64_t *ms)
     return code;
 }
 
-static int run_session(struct hm_given *given)
+static int run_session(struct hm_invocation *invocation)
 {
     struct hm_id id;
     uint64_t ms = hm_wall_ms();
-    int code = given->words[0] ? query_log_time(given, &ms) : EXIT_OK;
+    int code = invocation->words[0] ? query_log_time(invocation, &ms) : EXIT_OK;
     if (code != EXIT_OK) {
         return code;
     }
@@ -131,10 +133,10 @@ static int run_session(struct hm_given *given)
     return EXIT_OK;
 }
 
-static void check_session(struct hm_given *given, struct argp_state *state)
+static void check_session(struct hm_invocation *invocation, struct argp_state *state)
 {
-    if (given->words[0]) {
-        hm_log_check(given, state);
+    if (invocation->words[0]) {
+        hm_log_check(invocation, state);
     }
 }
 

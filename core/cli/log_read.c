@@ -53,12 +53,12 @@ static void print_escaped(struct hm_bytes data)
     }
 }
 
-static void print_item(const struct hm_given *given, const struct hm_log_item *item)
+static void print_item(const struct hm_invocation *invocation, const struct hm_log_item *item)
 {
     const char *when = HM_TIME_TEXT(item->time_ms);
-    if (hm_given_option(given, KEY_RAW)) {
+    if (hm_invocation_option(invocation, KEY_RAW)) {
         fwrite(item->data.data, 1, item->data.size, stdout);
-    } else if (given->options.json) {
+    } else if (invocation->options.json) {
         print_json_item(item, when);
     } else {
         printf("%llu  %s  ", (unsigned long long)item->index, when);
@@ -71,19 +71,19 @@ static void print_item(const struct hm_given *given, const struct hm_log_item *i
 
 /* Prints the entries page by page. Unless the read is local, the first page is up to date, so a
  * read without --to stops at the end of the log as of that page. */
-static int print_pages(struct hm_given *given, struct hm_log_read *read)
+static int print_pages(struct hm_invocation *invocation, struct hm_log_read *read)
 {
     for (;;) {
         struct hm_message reply;
         struct hm_message query = {.kind = HM_MSG_log_read, .log_read = *read};
-        int code = hm_client_answer(&given->client, &query, read->wait_ms + HM_LOG_NODE_MS,
+        int code = hm_client_answer(&invocation->client, &query, read->wait_ms + HM_LOG_NODE_MS,
                                     HM_MSG_log_page, &reply);
         if (code != EXIT_OK) {
             return code;
         }
         const struct hm_log_page *page = &reply.log_page;
         for (uint32_t i = 0; i < page->items_count; i++) {
-            print_item(given, &page->items[i]);
+            print_item(invocation, &page->items[i]);
         }
         fflush(stdout);
         bool beyond = read->to == 0 || read->to > page->newest;
@@ -95,26 +95,26 @@ static int print_pages(struct hm_given *given, struct hm_log_read *read)
     }
 }
 
-static void check_follow(struct hm_given *given, struct argp_state *state)
+static void check_follow(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct hm_log_read *read = given->own;
-    const char *from = hm_given_option(given, KEY_FROM);
-    hm_log_check(given, state);
-    read->name = hm_name_of(given->words[0]);
+    struct hm_log_read *read = invocation->own;
+    const char *from = hm_invocation_option(invocation, KEY_FROM);
+    hm_log_check(invocation, state);
+    read->name = hm_name_of(invocation->words[0]);
     if (from) {
         read->from = hm_option_number(state, from, "--from", 0, UINT64_MAX);
     }
-    if (given->options.json && hm_given_option(given, KEY_RAW)) {
+    if (invocation->options.json && hm_invocation_option(invocation, KEY_RAW)) {
         argp_error(state, "--raw cannot be combined with --format json");
     }
 }
 
-static void check_read(struct hm_given *given, struct argp_state *state)
+static void check_read(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct hm_log_read *read = given->own;
-    const char *to = hm_given_option(given, KEY_TO);
-    check_follow(given, state);
-    read->local = hm_given_option(given, KEY_LOCAL);
+    struct hm_log_read *read = invocation->own;
+    const char *to = hm_invocation_option(invocation, KEY_TO);
+    check_follow(invocation, state);
+    read->local = hm_invocation_option(invocation, KEY_LOCAL);
     if (to) {
         read->to = hm_option_number(state, to, "--to", 1, UINT64_MAX);
         if (read->to < read->from) {
@@ -123,17 +123,17 @@ static void check_read(struct hm_given *given, struct argp_state *state)
     }
 }
 
-static int run_read(struct hm_given *given)
+static int run_read(struct hm_invocation *invocation)
 {
-    return print_pages(given, given->own);
+    return print_pages(invocation, invocation->own);
 }
 
-static int run_follow(struct hm_given *given)
+static int run_follow(struct hm_invocation *invocation)
 {
-    struct hm_log_read *read = given->own;
+    struct hm_log_read *read = invocation->own;
     read->local = true;
     read->wait_ms = FOLLOW_MS;
-    return print_pages(given, read);
+    return print_pages(invocation, read);
 }
 
 const struct hm_command hm_command_log_read = {

@@ -5,12 +5,12 @@
 
 #include <stdio.h>
 
-static int run_metrics(struct hm_given *given)
+static int run_metrics(struct hm_invocation *invocation)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(metrics_query);
-    int code = hm_client_request(&given->client, &query, 0, HM_MSG_metrics_reply, &reply);
-    if (code == EXIT_OK && given->options.json) {
+    int code = hm_client_request(&invocation->client, &query, 0, HM_MSG_metrics_reply, &reply);
+    if (code == EXIT_OK && invocation->options.json) {
         hm_json_print(hm_show_json(&reply));
     } else if (code == EXIT_OK) {
         HM_LOCAL(hm_buf, text);

@@ -28,10 +28,10 @@ struct role_command {
 
 /* ---- running a command ---- */
 
-static int run_role_command(struct hm_given *given)
+static int run_role_command(struct hm_invocation *invocation)
 {
-    const struct role_command *command = (const struct role_command *)given->command;
-    struct hm_cli cli = {.given = given, .role = command->role};
+    const struct role_command *command = (const struct role_command *)invocation->command;
+    struct hm_cli cli = {.invocation = invocation, .role = command->role};
     int code = command->own->run(&cli);
     if (code == EXIT_OK) {
         hm_cli_flush_output(&cli);
@@ -42,21 +42,22 @@ static int run_role_command(struct hm_given *given)
                     cli.role);
     }
     if (cli.is_open) {
-        hm_client_close(&given->client);
+        hm_client_close(&invocation->client);
     }
     hm_cli_free_output(&cli);
     return code;
 }
 
-const char *hm_cli_arg(const struct hm_cli *cli, size_t place)
+const char *hm_cli_arg(const struct hm_cli *cli, size_t argument_index)
 {
-    return place < HM_COMMAND_ARGUMENTS_MAX ? cli->given->words[place] : NULL;
+    return argument_index < HM_COMMAND_ARGUMENTS_MAX ? cli->invocation->words[argument_index]
+                                                     : NULL;
 }
 
 static const struct argp_option *find_option(const struct hm_cli *cli, int key)
 {
     static const struct argp_option none;
-    const struct argp_option *options = cli->given->command->options;
+    const struct argp_option *options = cli->invocation->command->options;
     const struct argp_option *option = options ? options : &none;
     while (option->name && option->key != key) {
         option++;
@@ -67,7 +68,7 @@ static const struct argp_option *find_option(const struct hm_cli *cli, int key)
 /* Returns NULL also if the command has no such option. */
 const char *hm_cli_option(const struct hm_cli *cli, int key)
 {
-    return find_option(cli, key)->name ? hm_given_option(cli->given, key) : NULL;
+    return find_option(cli, key)->name ? hm_invocation_option(cli->invocation, key) : NULL;
 }
 
 int hm_cli_option_ms(const struct hm_cli *cli, int key, uint32_t *ms)
@@ -83,13 +84,13 @@ int hm_cli_option_ms(const struct hm_cli *cli, int key, uint32_t *ms)
 
 uint32_t hm_cli_timeout_ms(const struct hm_cli *cli)
 {
-    return cli->given->options.timeout_ms;
+    return cli->invocation->options.timeout_ms;
 }
 
 /* The same format as argp's messages, which are printed before the command runs. */
 int hm_cli_usage_error(const struct hm_cli *cli, const char *format, ...)
 {
-    const char *call = cli->given->call[0];
+    const char *call = cli->invocation->call[0];
     char text[1024];
     HM_LOCAL(hm_buf, safe);
     HM_FORMAT(text, format);
@@ -125,8 +126,8 @@ static void copy_reply(struct hm_cli *cli, const struct hm_message *reply, struc
 int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t size,
                    uint32_t wait_ms, struct hm_cli_reply *answer)
 {
-    struct hm_given *given = cli->given;
-    uint32_t waits_ms = given->options.timeout_ms + wait_ms;
+    struct hm_invocation *invocation = cli->invocation;
+    uint32_t waits_ms = invocation->options.timeout_ms + wait_ms;
     /* A forwarding node times out before this command does, so that its reason arrives in time. */
     struct hm_message message =
         HM_MSG(role_call, .role = hm_name_of(cli->role), .timeout_ms = waits_ms - waits_ms / 8,
@@ -134,7 +135,7 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
     struct hm_message reply = {.kind = HM_MSG_NONE};
     *answer = (struct hm_cli_reply){.status = HM_UNREACHABLE, .reason = ""};
     if (!cli->is_open) {
-        int code = hm_client_open(&given->client, &given->options);
+        int code = hm_client_open(&invocation->client, &invocation->options);
         if (code != EXIT_OK) {
             return code;
         }
@@ -143,9 +144,9 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
     int code;
     hm_ms end = hm_now_ms() + BUSY_MS;
     do { /* retry here, because callers such as certbot run the command only once */
-        given->client.unsaid = HM_BUSY; /* reported after the last retry */
-        code = hm_client_request(&given->client, &message, wait_ms, HM_MSG_answer, &reply);
-        given->client.unsaid = HM_OK;
+        invocation->client.unsaid = HM_BUSY; /* reported after the last retry */
+        code = hm_client_request(&invocation->client, &message, wait_ms, HM_MSG_answer, &reply);
+        invocation->client.unsaid = HM_OK;
         if (reply.kind == HM_MSG_NONE) {
             return code;
         }
@@ -164,12 +165,12 @@ int hm_cli_request(struct hm_cli *cli, uint32_t number, const void *body, size_t
 
 bool hm_cli_confirm(struct hm_cli *cli, const char *plan)
 {
-    bool json = cli->given->options.json;
+    bool json = cli->invocation->options.json;
     bool sure = hm_cli_option(cli, 'y') != NULL;
     if (!json || !sure) {
         fprintf(json ? stderr : stdout, "%s\n", plan);
     }
-    return sure || hm_prompt_confirm(cli->given);
+    return sure || hm_prompt_confirm(cli->invocation);
 }
 
 /* ---- commands from the tables of modules ---- */

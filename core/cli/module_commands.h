@@ -7,9 +7,9 @@
 #define HM_CLI_DEPTH_MAX 16 /* nesting of JSON values */
 
 struct hm_cli {
-    struct hm_given *given;
+    struct hm_invocation *invocation;
     const char *role;
-    bool is_open;         /* given->client is connected */
+    bool is_open;         /* invocation->client is connected */
     bool is_unknown;      /* the node runs a release that does not support the last request */
     struct hm_buf reason; /* reason text of the last reply, NUL-terminated */
     struct hm_text_table table;

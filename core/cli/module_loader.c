@@ -50,19 +50,19 @@ static void add_name(char ***names, size_t *count, char *name)
 
 void hm_loader_add_path(struct hm_loader *loader, const char *path)
 {
-    add_name(&loader->places, &loader->place_count, hm_copy_text(path));
+    add_name(&loader->search_paths, &loader->search_path_count, hm_copy_text(path));
 }
 
 /* Adds the module directories relative to the program: of an installation below any prefix, and of
  * a build directory, where the program is core/cli/hivemind. */
 static void add_program_directory(struct hm_loader *loader)
 {
-    static const char *const places[] = {"../lib/hivemind/modules", "../../modules"};
+    static const char *const directories[] = {"../lib/hivemind/modules", "../../modules"};
     char program[PATH_MAX];
     bool known = hm_program_directory(program);
-    for (size_t i = 0; known && i < HM_COUNT(places); i++) {
+    for (size_t i = 0; known && i < HM_COUNT(directories); i++) {
         char path[PATH_MAX + 32];
-        snprintf(path, sizeof path, "%s/%s", program, places[i]);
+        snprintf(path, sizeof path, "%s/%s", program, directories[i]);
         hm_loader_add_path(loader, path);
     }
 }
@@ -81,29 +81,30 @@ void hm_loader_add_defaults(struct hm_loader *loader)
 }
 
 /* Returns true if the search path entry is a module file rather than a directory. */
-static bool is_file(const char *place)
+static bool is_file(const char *search_path)
 {
     struct stat what;
-    return is_module_file(place) && stat(place, &what) == 0 && S_ISREG(what.st_mode);
+    return is_module_file(search_path) && stat(search_path, &what) == 0 && S_ISREG(what.st_mode);
 }
 
-static bool is_file_of(const char *place, const char *name)
+static bool is_file_of(const char *search_path, const char *name)
 {
-    const char *slash = strrchr(place, '/');
-    const char *own = slash ? slash + 1 : place;
+    const char *slash = strrchr(search_path, '/');
+    const char *own = slash ? slash + 1 : search_path;
     size_t size = strlen(name);
-    return is_file(place) && strncmp(own, name, size) == 0 && strcmp(own + size, SUFFIX) == 0;
+    return is_file(search_path) && strncmp(own, name, size) == 0 && strcmp(own + size, SUFFIX) == 0;
 }
 
 /* Module files that are listed explicitly take precedence over search directories. */
 static bool find_module(const struct hm_loader *loader, const char *name, struct hm_buf *path)
 {
-    char **file = HM_FIND(loader->places, loader->place_count, place, is_file_of(*place, name));
+    char **file = HM_FIND(loader->search_paths, loader->search_path_count, search_path,
+                          is_file_of(*search_path, name));
     bool found = file != NULL;
     hm_buf_append_text(path, found ? *file : "");
-    for (size_t i = 0; i < loader->place_count && !found; i++) {
+    for (size_t i = 0; i < loader->search_path_count && !found; i++) {
         hm_buf_clear(path);
-        hm_buf_printf(path, "%s/%s" SUFFIX, loader->places[i], name);
+        hm_buf_printf(path, "%s/%s" SUFFIX, loader->search_paths[i], name);
         found = access(hm_buf_text(path), F_OK) == 0;
     }
     return found;
@@ -460,11 +461,11 @@ struct hm_module_names hm_loader_names(const struct hm_loader *loader)
     for (const struct hm_builtin *builtin = first_builtin(); builtin->name; builtin++) {
         add_name(&names.items, &names.count, hm_copy_text(builtin->name));
     }
-    for (size_t i = 0; i < loader->place_count; i++) {
-        const char *place = loader->places[i];
-        HM_LISTING(directory, opendir(place));
-        if (is_file(place)) {
-            add_name(&names.items, &names.count, name_of(place));
+    for (size_t i = 0; i < loader->search_path_count; i++) {
+        const char *search_path = loader->search_paths[i];
+        HM_LISTING(directory, opendir(search_path));
+        if (is_file(search_path)) {
+            add_name(&names.items, &names.count, name_of(search_path));
         }
         for (struct dirent *entry; directory && (entry = readdir(directory));) {
             if (is_module_file(entry->d_name)) {
@@ -483,6 +484,7 @@ void hm_module_names_fini(struct hm_module_names *names)
 
 void hm_loader_fini(struct hm_loader *loader)
 {
-    HM_FREE_ALL(loader->places, loader->place_count, place, hm_free(*place));
+    HM_FREE_ALL(loader->search_paths, loader->search_path_count, search_path,
+                hm_free(*search_path));
     *loader = (struct hm_loader){0};
 }

@@ -27,8 +27,8 @@ extern const struct hm_builtin hm_builtins[] __attribute__((weak));
 /* A zero-initialized struct is a valid empty loader. Modules are never unloaded, because names
  * and schemas point into them. */
 struct hm_loader {
-    char **places; /* directories and module files, in search order */
-    size_t place_count;
+    char **search_paths; /* directories and module files, in search order */
+    size_t search_path_count;
     const struct hm_module *modules[HM_LOADER_MODULES_MAX];
     size_t module_count;
     /* Set by the caller: load no code from paths in the configuration. */

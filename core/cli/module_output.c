@@ -12,7 +12,7 @@
 void hm_cli_print(struct hm_cli *cli, const char *format, ...)
 {
     char text[LINE_BYTES];
-    if (!cli->given->options.json) {
+    if (!cli->invocation->options.json) {
         HM_FORMAT(text, format);
         /* Sanitize the text, much of which comes from other nodes. */
         hm_utf8_make_plain(text, strlen(text));
@@ -22,7 +22,7 @@ void hm_cli_print(struct hm_cli *cli, const char *format, ...)
 
 void hm_cli_table(struct hm_cli *cli, const char *const *headings)
 {
-    if (cli->table.columns && !cli->given->options.json) {
+    if (cli->table.columns && !cli->invocation->options.json) {
         hm_text_table_print(&cli->table);
         puts("");
     }
@@ -112,10 +112,10 @@ bool hm_cli_json_value(struct hm_cli *cli, const char *key, const void *json, si
 
 void hm_cli_flush_output(struct hm_cli *cli)
 {
-    if (cli->given->options.json && cli->json_root) {
+    if (cli->invocation->options.json && cli->json_root) {
         hm_json_print(cli->json_root);
         cli->json_root = NULL;
-    } else if (!cli->given->options.json && cli->table.columns) {
+    } else if (!cli->invocation->options.json && cli->table.columns) {
         hm_text_table_print(&cli->table);
     }
 }

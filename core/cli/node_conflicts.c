@@ -201,11 +201,11 @@ static void check_port(struct search *search, const struct listener *listener)
 }
 
 bool hm_node_conflicts_find(const char *file, const struct hm_settings *settings,
-                            const struct hm_node_location *place, struct hm_buf *error)
+                            const struct hm_node_location *location, struct hm_buf *error)
 {
     struct search search = {.file = file, .error = error};
-    check_data_directory(&search, (const char *)place->data.data);
-    check_socket(&search, (const char *)place->control.data);
+    check_data_directory(&search, (const char *)location->data.data);
+    check_socket(&search, (const char *)location->control.data);
     HM_AUTO(free_listeners) struct listeners all = list_listeners(settings);
     HM_EACH(all.items, all.count, listener) {
         check_port(&search, listener);

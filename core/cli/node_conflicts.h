@@ -8,4 +8,4 @@
  * Files in other directories are ignored: a tool such as Ansible validates a temporary copy of the
  * file of the running node. */
 bool hm_node_conflicts_find(const char *file, const struct hm_settings *settings,
-                            const struct hm_node_location *place, struct hm_buf *error);
+                            const struct hm_node_location *location, struct hm_buf *error);

@@ -93,45 +93,45 @@ struct hm_addr hm_node_paths_address(const char *const *join, size_t join_count,
 enum hm_status hm_node_paths_find(const struct hm_settings *settings, struct hm_node_location *out,
                                   struct hm_buf *error)
 {
-    struct hm_node_location place = {0};
+    struct hm_node_location location = {0};
     const char *data = hm_conf_text(settings->root, "data_dir");
     const char *control = hm_conf_text(settings->root, "socket");
-    enum hm_status status = find_name(settings, &place.name, error);
+    enum hm_status status = find_name(settings, &location.name, error);
     if (status == HM_OK) {
-        status = find_advertised(settings, &place.advertise, error);
+        status = find_advertised(settings, &location.advertise, error);
     }
     if (status != HM_OK) {
         return status;
     }
     if (data) {
-        hm_buf_append_text(&place.data, data);
+        hm_buf_append_text(&location.data, data);
     } else {
-        hm_buf_printf(&place.data, DATA_PARENT "/%s", place.name.text);
+        hm_buf_printf(&location.data, DATA_PARENT "/%s", location.name.text);
     }
     if (control) {
-        hm_buf_append_text(&place.control, control);
+        hm_buf_append_text(&location.control, control);
     } else {
-        hm_control_path(place.name.text, &place.control);
+        hm_control_path(location.name.text, &location.control);
     }
-    hm_put_u8(&place.data, 0);
-    hm_put_u8(&place.control, 0);
-    *out = place;
+    hm_put_u8(&location.data, 0);
+    hm_put_u8(&location.control, 0);
+    *out = location;
     return HM_OK;
 }
 
-void hm_node_paths_keep_file(const struct hm_node_location *place, const char *file)
+void hm_node_paths_keep_file(const struct hm_node_location *location, const char *file)
 {
     char lock[PATH_MAX];
     char path[PATH_MAX] = "";
-    snprintf(lock, sizeof lock, "%s/" HM_DISK_LOCK_FILE, (const char *)place->data.data);
+    snprintf(lock, sizeof lock, "%s/" HM_DISK_LOCK_FILE, (const char *)location->data.data);
     int fd = realpath(file, path) ? open(lock, O_WRONLY | O_APPEND | O_NOFOLLOW | O_CLOEXEC) : -1;
     if (fd >= 0) { /* if the disk is full, a later start writes the path */
         (void)!write(fd, path, strlen(path));
         hm_close(fd);
     }
     /* A symlink lets the next check find a custom data directory after `data_dir` changes. */
-    const char *data = (const char *)place->data.data;
-    snprintf(lock, sizeof lock, DATA_PARENT "/%s", place->name.text);
+    const char *data = (const char *)location->data.data;
+    snprintf(lock, sizeof lock, DATA_PARENT "/%s", location->name.text);
     if (strcmp(lock, data) != 0 && strncmp(path, CONFIGURATIONS, sizeof CONFIGURATIONS - 1) == 0 &&
         (rmdir(lock) == 0 || unlink(lock) == 0 || errno == ENOENT)) {
         (void)!symlink(data, lock);
@@ -162,11 +162,12 @@ static bool was_here(const char *directory)
 }
 
 enum hm_status hm_node_paths_check_name(const char *file, const struct hm_settings *settings,
-                                        const struct hm_node_location *place, struct hm_buf *error)
+                                        const struct hm_node_location *location,
+                                        struct hm_buf *error)
 {
     bool moves = hm_conf_is_set(settings->root, "data_dir");
     const struct hm_conf_node *line = hm_conf_get(settings->root, moves ? "data_dir" : "name");
-    const char *data = (const char *)place->data.data;
+    const char *data = (const char *)location->data.data;
     char path[PATH_MAX], old[PATH_MAX];
     snprintf(path, sizeof path, "%s/" HM_NODE_IDENTITY_FILE, data);
     bool begins = line && line->origin.line && access(path, F_OK) != 0 && errno == ENOENT;
@@ -175,7 +176,8 @@ enum hm_status hm_node_paths_check_name(const char *file, const struct hm_settin
     /* Consider only valid node names, which excludes *.old directories and shell metacharacters. */
     while (entry &&
            (!hm_conf_name_fits(HM_CONF_LABEL, entry->d_name) || !ran_with(entry->d_name, path) ||
-            (moves && strcmp(entry->d_name, place->name.text) != 0) || !was_here(entry->d_name))) {
+            (moves && strcmp(entry->d_name, location->name.text) != 0) ||
+            !was_here(entry->d_name))) {
         entry = readdir(listing);
     }
     if (entry) {
@@ -185,7 +187,7 @@ enum hm_status hm_node_paths_check_name(const char *file, const struct hm_settin
                       "without the current node's Raft vote and announced services. ",
                       line->origin.file, line->origin.line, line->origin.column,
                       moves ? "'s node has its data in" : " is node", moves ? old : entry->d_name,
-                      moves ? "in" : "as", moves ? data : place->name.text);
+                      moves ? "in" : "as", moves ? data : location->name.text);
         if (moves) {
             hm_buf_printf(error,
                           "To keep the data, stop the node and run: mkdir -pm 700 %s && chown "
@@ -216,8 +218,8 @@ void hm_node_paths_find_control(const char *file, struct hm_buf *out)
     hm_put_u8(out, 0);
 }
 
-void hm_node_paths_fini(struct hm_node_location *place)
+void hm_node_paths_fini(struct hm_node_location *location)
 {
-    hm_buf_fini(&place->data);
-    hm_buf_fini(&place->control);
+    hm_buf_fini(&location->data);
+    hm_buf_fini(&location->control);
 }

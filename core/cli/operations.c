@@ -40,40 +40,40 @@ static struct hm_conf_node read_parameter(const struct hm_conf_key *key, const c
     return value;
 }
 
-void hm_operation_read_parameters(struct hm_given *given, struct argp_state *state)
+void hm_operation_read_parameters(struct hm_invocation *invocation, struct argp_state *state)
 {
-    const struct hm_operation *operation = given->command->operation;
-    const struct argp_option *option = given->command->options;
-    const char *const *word = given->words;
-    struct hm_message *request = given->own;
+    const struct hm_operation *operation = invocation->command->operation;
+    const struct argp_option *option = invocation->command->options;
+    const char *const *word = invocation->words;
+    struct hm_message *request = invocation->own;
     *request = operation->question;
     for (const struct hm_conf_key *key = operation->parameters; key->name; key++) {
         bool is_option = option->name && strcmp(option->name, key->name) == 0;
-        const char *text = is_option ? hm_given_option(given, (option++)->key) : *word++;
+        const char *text = is_option ? hm_invocation_option(invocation, (option++)->key) : *word++;
         if (text) {
             struct hm_conf_node value = read_parameter(key, text, state);
             bool taken = hm_request_builder_set(request, key->name, &value);
             HM_ASSERT(taken);
         } else if (key->required) {
-            hm_refuse_arguments(given->command, state, NULL);
+            hm_refuse_arguments(invocation->command, state, NULL);
         }
     }
     if (option->key == HM_KEY_WAIT_HEALTHY) {
-        hm_health_wait_check_option(given, state);
+        hm_health_wait_check_option(invocation, state);
     }
 }
 
 /* ---- sending the request and printing the response ---- */
 
-static int send_operation(struct hm_given *given, struct hm_message *reply)
+static int send_operation(struct hm_invocation *invocation, struct hm_message *reply)
 {
-    return hm_client_answer(&given->client, given->own, 0, given->command->operation->answer,
-                            reply);
+    return hm_client_answer(&invocation->client, invocation->own, 0,
+                            invocation->command->operation->answer, reply);
 }
 
-static int run_request(struct hm_given *given)
+static int run_request(struct hm_invocation *invocation)
 {
-    return hm_client_show(given, given->own, 0, given->command->operation->answer);
+    return hm_client_show(invocation, invocation->own, 0, invocation->command->operation->answer);
 }
 
 static bool is_drained(const struct hm_instance_view *instance)
@@ -100,7 +100,7 @@ static bool is_served_by_another(const struct hm_instances_reply *all,
 }
 
 /* Warns about this host's services and virtual hosts that have no instance left after a drain. */
-static void warn_of_last(struct hm_given *given, const struct hm_name *service)
+static void warn_of_last(struct hm_invocation *invocation, const struct hm_name *service)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message of_host = {0}, of_all = {0};
@@ -112,13 +112,14 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
          !HM_FIND(own->instances, own->instances_count, one, is_drained(one));
          tries++) {
         (void)poll(NULL, 0, tries * TRY_MS);
-        status = hm_control_request(&given->client.control, &query, given->options.timeout_ms,
-                                    HM_MSG_instances_reply, &arena, &of_host);
+        status =
+            hm_control_request(&invocation->client.control, &query, invocation->options.timeout_ms,
+                               HM_MSG_instances_reply, &arena, &of_host);
     }
     query.instances_query.own = false;
     if (status != HM_OK ||
-        hm_control_request(&given->client.control, &query, given->options.timeout_ms,
-                           HM_MSG_instances_reply, &given->client.arena, &of_all) != HM_OK) {
+        hm_control_request(&invocation->client.control, &query, invocation->options.timeout_ms,
+                           HM_MSG_instances_reply, &invocation->client.arena, &of_all) != HM_OK) {
         return;
     }
     HM_EACH(own->instances, own->instances_count, one) {
@@ -147,45 +148,46 @@ static const char *describe_selection(const struct hm_change_instance *requested
     return requested->service.size ? requested->service.text : "all services";
 }
 
-static int run_drain(struct hm_given *given)
+static int run_drain(struct hm_invocation *invocation)
 {
-    struct hm_message *request = given->own;
+    struct hm_message *request = invocation->own;
     struct hm_change_instance *requested = &request->change_instance;
-    requested->timeout_ms = given->options.timeout_ms;
-    int code = hm_change_request(given, request, describe_selection(requested), " drained,");
+    requested->timeout_ms = invocation->options.timeout_ms;
+    int code = hm_change_request(invocation, request, describe_selection(requested), " drained,");
     if (code == EXIT_OK) {
-        warn_of_last(given, &requested->service);
+        warn_of_last(invocation, &requested->service);
     }
     return code;
 }
 
-static int run_undrain(struct hm_given *given)
+static int run_undrain(struct hm_invocation *invocation)
 {
-    struct hm_message *request = given->own;
+    struct hm_message *request = invocation->own;
     struct hm_message reply;
-    request->change_instance.timeout_ms = given->options.timeout_ms;
-    int code = hm_change_send(given, request, &reply);
+    request->change_instance.timeout_ms = invocation->options.timeout_ms;
+    int code = hm_change_send(invocation, request, &reply);
     if (code != EXIT_OK) {
         return code;
     }
-    return hm_health_wait_and_print(given, request, &reply,
+    return hm_health_wait_and_print(invocation, request, &reply,
                                     describe_selection(&request->change_instance), " undrained,");
 }
 
-static int run_withdraw(struct hm_given *given)
+static int run_withdraw(struct hm_invocation *invocation)
 {
-    struct hm_message *request = given->own;
+    struct hm_message *request = invocation->own;
     struct hm_change_instance *requested = &request->change_instance;
     int code;
-    requested->timeout_ms = given->options.timeout_ms;
+    requested->timeout_ms = invocation->options.timeout_ms;
     if (requested->address.family ||
-        !hm_undeclare(given, &requested->service, requested->port, &code)) {
-        return hm_change_request(given, request, requested->service.text, " withdrawn,");
+        !hm_undeclare(invocation, &requested->service, requested->port, &code)) {
+        return hm_change_request(invocation, request, requested->service.text, " withdrawn,");
     }
-    given->client.unsaid = HM_NOT_FOUND; /* the service may have no other instance */
-    code = code ? code : hm_change_request(given, request, requested->service.text, " withdrawn,");
-    if (code == EXIT_NOT_FOUND && given->options.json) {
-        hm_print_reply(given, &HM_MSG(change_report));
+    invocation->client.unsaid = HM_NOT_FOUND; /* the service may have no other instance */
+    code = code ? code
+                : hm_change_request(invocation, request, requested->service.text, " withdrawn,");
+    if (code == EXIT_NOT_FOUND && invocation->options.json) {
+        hm_print_reply(invocation, &HM_MSG(change_report));
     } else if (code == EXIT_NOT_FOUND) {
         printf("%s withdrawn\n", requested->service.text);
     }
@@ -211,17 +213,17 @@ static void print_summary(const struct hm_control_reply *reply)
            (unsigned long long)reply->sync_p99_us);
 }
 
-static int run_control_status(struct hm_given *given)
+static int run_control_status(struct hm_invocation *invocation)
 {
     struct hm_message reply;
-    int code = send_operation(given, &reply);
+    int code = send_operation(invocation, &reply);
     if (code != EXIT_OK) {
         return code;
     }
-    if (!given->options.json) {
+    if (!invocation->options.json) {
         print_summary(&reply.control_reply);
     }
-    hm_print_reply(given, &reply);
+    hm_print_reply(invocation, &reply);
     return hm_status_exit_code((enum hm_status)reply.control_reply.status);
 }
 
@@ -231,7 +233,7 @@ static int run_control_status(struct hm_given *given)
 #define HM_OPERATION(operation, request_message, reply_kind, ...)                                               \
     static const struct argp_option operation##_options[] = {__VA_ARGS__ {0}};
 #define HM_ARGUMENT(...)
-#define HM_OPTION(name, letter, value, type, help, ...) {#name, letter, value, 0, help, 0},
+#define HM_OPTION(name, short_name, value, type, help, ...) {#name, short_name, value, 0, help, 0},
 #define HM_COMMAND_OPTION(option) option,
 #define HM_QUERY(...)
 #define HM_COMMAND(...)
@@ -242,7 +244,7 @@ static int run_control_status(struct hm_given *given)
     static const struct hm_operation operation##_operation = {                                    \
         request_message, HM_MSG_##reply_kind, (const struct hm_conf_key[]){__VA_ARGS__ {0}}};
 #define HM_ARGUMENT(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
-#define HM_OPTION(name, letter, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
+#define HM_OPTION(name, short_name, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
 #define HM_QUERY(...)
 #define HM_COMMAND(operation_, name_, words_, example_, run_, help_, doc_)                         \
     const struct hm_command hm_command_##operation_ = {                                           \

@@ -16,10 +16,10 @@ void hm_text_table_print(const struct hm_text_table *table)
     fwrite(text.data, 1, text.size, stdout);
 }
 
-void hm_print_reply(const struct hm_given *given, const struct hm_message *reply)
+void hm_print_reply(const struct hm_invocation *invocation, const struct hm_message *reply)
 {
     HM_LOCAL(hm_text_table, table);
-    if (given->options.json) {
+    if (invocation->options.json) {
         hm_json_print(hm_show_json(reply));
     } else {
         hm_show_table(reply, &table);
@@ -27,13 +27,13 @@ void hm_print_reply(const struct hm_given *given, const struct hm_message *reply
     }
 }
 
-int hm_client_show(struct hm_given *given, const struct hm_message *request, uint32_t wait_ms,
-                   enum hm_message_kind want)
+int hm_client_show(struct hm_invocation *invocation, const struct hm_message *request,
+                   uint32_t wait_ms, enum hm_message_kind want)
 {
     struct hm_message reply;
-    int code = hm_client_answer(&given->client, request, wait_ms, want, &reply);
+    int code = hm_client_answer(&invocation->client, request, wait_ms, want, &reply);
     if (code == EXIT_OK) {
-        hm_print_reply(given, &reply);
+        hm_print_reply(invocation, &reply);
     }
     return code;
 }

@@ -8,10 +8,10 @@
 #include <termios.h>
 #include <unistd.h>
 
-bool hm_prompt_confirm(const struct hm_given *given)
+bool hm_prompt_confirm(const struct hm_invocation *invocation)
 {
     char line[16] = "";
-    if (hm_given_option(given, 'y')) {
+    if (hm_invocation_option(invocation, 'y')) {
         return true;
     }
     fflush(stdout);                            /* shows the plan first, even if stdout is a pipe */

@@ -82,10 +82,10 @@ static bool is_harmless_delay(const struct hm_message *request,
            HM_FIND(report->serving, report->serving_count, role, role->served < role->total);
 }
 
-int hm_change_send(struct hm_given *given, const struct hm_message *request,
+int hm_change_send(struct hm_invocation *invocation, const struct hm_message *request,
                    struct hm_message *reply)
 {
-    struct hm_client *client = &given->client;
+    struct hm_client *client = &invocation->client;
     uint32_t wait_ms = client->timeout_ms + EXTRA_WAIT_MS;
     hm_arena_clear(&client->arena);
     enum hm_status status = hm_control_request(&client->control, request, wait_ms,
@@ -111,20 +111,20 @@ bool hm_change_is_made(const struct hm_message *reply)
            report->status == HM_NOT_COMMITTED;
 }
 
-int hm_change_print(struct hm_given *given, const struct hm_message *request,
+int hm_change_print(struct hm_invocation *invocation, const struct hm_message *request,
                     const struct hm_message *reply, const char *subject, const char *what)
 {
     const struct hm_change_report *report = &reply->change_report;
     if (reply->kind == HM_MSG_answer) {
-        return reply->answer.status == given->client.unsaid
-                   ? hm_status_exit_code(given->client.unsaid)
+        return reply->answer.status == invocation->client.unsaid
+                   ? hm_status_exit_code(invocation->client.unsaid)
                    : hm_complain_status(reply->answer.status, reply->answer.reason);
     }
     if (!hm_change_is_made(reply)) {
         return hm_complain_status(report->status, report->reason);
     }
-    if (given->options.json) {
-        hm_print_reply(given, reply);
+    if (invocation->options.json) {
+        hm_print_reply(invocation, reply);
     } else {
         print_line(report, subject, what);
     }
@@ -134,19 +134,19 @@ int hm_change_print(struct hm_given *given, const struct hm_message *request,
         }
         return EXIT_OK;
     }
-    if (!given->options.json) {
-        report_failure(&given->client, report);
+    if (!invocation->options.json) {
+        report_failure(&invocation->client, report);
     }
     return is_harmless_delay(request, report) ? EXIT_OK
                                               : hm_status_exit_code((enum hm_status)report->status);
 }
 
-int hm_change_request(struct hm_given *given, const struct hm_message *request, const char *subject,
-                      const char *what)
+int hm_change_request(struct hm_invocation *invocation, const struct hm_message *request,
+                      const char *subject, const char *what)
 {
     struct hm_message reply;
-    int code = hm_change_send(given, request, &reply);
-    return code == EXIT_OK ? hm_change_print(given, request, &reply, subject, what) : code;
+    int code = hm_change_send(invocation, request, &reply);
+    return code == EXIT_OK ? hm_change_print(invocation, request, &reply, subject, what) : code;
 }
 
 void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-static int run_protocol(struct hm_given *)
+static int run_protocol(struct hm_invocation *)
 {
     HM_LOCAL(hm_buf, text);
     bool found = hm_document_read("internals/protocol.md", &text);

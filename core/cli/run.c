@@ -59,7 +59,7 @@ struct run {
     uint64_t read_ms;      /* when the files were read last: Unix milliseconds */
     uint64_t restart_keys; /* number of changed settings that take effect only after a restart */
     struct hm_node_counter counters[2];
-    struct hm_node_location place;
+    struct hm_node_location location;
     struct hm_node_config node;
     struct hm_token token; /* from `token_file` */
     struct hm_buf token_file;
@@ -142,11 +142,11 @@ static void on_stopped(void *context, enum hm_status status, const char *why)
 
 /* ---- configuration of the node ---- */
 
-static void set_node(const struct hm_settings *settings, const struct hm_node_location *place,
+static void set_node(const struct hm_settings *settings, const struct hm_node_location *location,
                      struct hm_node_config *node)
 {
     *node = (struct hm_node_config){
-        .name = place->name,
+        .name = location->name,
         .role_count = settings->role_count,
         .serve_joins = hm_conf_flag(settings->root, "serve_joins"),
         .restart_grace_ms = hm_conf_duration(settings->root, "restart_grace"),
@@ -288,7 +288,7 @@ static void reload_config(struct run *run)
         *now = fresh;
     }
     run->log.level = level_of(now);
-    set_node(&run->settings, &run->place, &run->node);
+    set_node(&run->settings, &run->location, &run->node);
     hm_address_monitor_set_log_level(run->roaming, run->log.level);
     hm_address_monitor_reload(run->roaming, now->sections, now->root,
                               (const char *const *)now->join, now->join_count);
@@ -371,7 +371,7 @@ static enum hm_status read_token(struct run *run, const struct hm_key *key)
         return HM_OK;
     }
     /* A node that has run here may be authorized, and then needs no token. */
-    if (hm_text_read_in(hm_buf_text(&run->place.data), HM_NODE_IDENTITY_FILE, &identity)) {
+    if (hm_text_read_in(hm_buf_text(&run->location.data), HM_NODE_IDENTITY_FILE, &identity)) {
         hm_log_event(&run->log, HM_LOG_WARN, "starting without a token", "reason=\"%s\"",
                      hm_buf_text(&why));
         return HM_OK;
@@ -403,14 +403,14 @@ static enum hm_status become_user(struct run *run)
         return HM_DENIED;
     }
     if (status == HM_OK) {
-        status = hm_disk_give((const char *)run->place.data.data, uid, gid, &run->error);
+        status = hm_disk_change_owner((const char *)run->location.data.data, uid, gid, &run->error);
     }
     if (status != HM_OK) {
         return status;
     }
     /* The directory holds the control sockets of all nodes on this machine. The user of the
      * first node that starts becomes its owner. */
-    const char *control = (const char *)run->place.control.data;
+    const char *control = (const char *)run->location.control.data;
     bool usual = strncmp(control, HM_CONTROL_DIRECTORY "/", sizeof HM_CONTROL_DIRECTORY) == 0;
     if (usual && (mkdir(HM_CONTROL_DIRECTORY, 0755) == 0 || errno == EEXIST) &&
         stat(HM_CONTROL_DIRECTORY, &about) == 0 && about.st_uid == 0) {
@@ -450,10 +450,10 @@ static enum hm_status open_node(struct run *run)
                    .stopped = on_stopped},
     };
     load_control_sides(run);
-    enum hm_status status = hm_node_paths_find(&run->settings, &run->place, &run->error);
+    enum hm_status status = hm_node_paths_find(&run->settings, &run->location, &run->error);
     if (status == HM_OK) {
-        status =
-            hm_node_paths_check_name(run->options->file, &run->settings, &run->place, &run->error);
+        status = hm_node_paths_check_name(run->options->file, &run->settings, &run->location,
+                                          &run->error);
     }
     if (status == HM_OK) {
         status = become_user(run);
@@ -469,21 +469,21 @@ static enum hm_status open_node(struct run *run)
         status = read_token(run, &key);
     }
     if (status == HM_OK) {
-        config.advertise = run->place.advertise;
-        config.data = (const char *)run->place.data.data;
-        config.control = (const char *)run->place.control.data;
+        config.advertise = run->location.advertise;
+        config.data = (const char *)run->location.data.data;
+        config.control = (const char *)run->location.control.data;
         run->counters[0] = (struct hm_node_counter){"config.read_ms", &run->read_ms};
         run->counters[1] = (struct hm_node_counter){"config.restart_keys", &run->restart_keys};
         run->node.counters = run->counters;
         run->node.counter_count = HM_COUNT(run->counters);
         run->node.list_restarts = run->options->temporary ? NULL : list_restarts;
         run->node.list_context = run;
-        set_node(&run->settings, &run->place, &run->node);
+        set_node(&run->settings, &run->location, &run->node);
         run->node.key_id = hm_key_id(&key);
         status = hm_address_monitor_open(run->loop, &config, &run->roaming, &run->error);
     }
     if (status == HM_OK) {
-        hm_node_paths_keep_file(&run->place, run->options->file);
+        hm_node_paths_keep_file(&run->location, run->options->file);
         hm_address_monitor_set_log_level(run->roaming, run->log.level);
     }
     hm_key_wipe(&key);
@@ -539,7 +539,7 @@ static int quarantine_data(struct run *run)
 {
     HM_LOCAL(hm_buf, where);
     HM_LOCAL(hm_buf, error);
-    if (hm_disk_quarantine((const char *)run->place.data.data, &where, &error) != HM_OK) {
+    if (hm_disk_quarantine((const char *)run->location.data.data, &where, &error) != HM_OK) {
         hm_complain("%s", hm_buf_text(&error));
         return EXIT_FAILED;
     }
@@ -572,7 +572,7 @@ static int run_once(const struct hm_run_options *options, struct hm_socket_hando
     HM_FREE_ALL(run.old, run.old_count, settings, hm_settings_fini(settings));
     hm_settings_fini(&run.settings);
     hm_loader_fini(&run.loader);
-    hm_node_paths_fini(&run.place);
+    hm_node_paths_fini(&run.location);
     hm_root_key_fini(&run.root_key);
     hm_token_wipe(&run.token);
     hm_buf_fini(&run.token_file);
@@ -612,16 +612,16 @@ static const struct argp_option options[] = {
     {0},
 };
 
-static void check_run(struct hm_given *given, struct argp_state *state)
+static void check_run(struct hm_invocation *invocation, struct argp_state *state)
 {
-    if (!hm_given_option(given, 'c')) {
+    if (!hm_invocation_option(invocation, 'c')) {
         argp_error(state, "missing -c FILE: specify the configuration file");
     }
 }
 
-static int run_command(struct hm_given *given)
+static int run_command(struct hm_invocation *invocation)
 {
-    const struct hm_run_options run = {.file = hm_given_option(given, 'c')};
+    const struct hm_run_options run = {.file = hm_invocation_option(invocation, 'c')};
     return hm_run(&run);
 }
 

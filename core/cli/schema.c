@@ -10,14 +10,14 @@ static const struct argp_option options[] = {
     {0},
 };
 
-static int run_schema(struct hm_given *given)
+static int run_schema(struct hm_invocation *invocation)
 {
     HM_LOCAL(hm_loader, loader);
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, text);
     hm_loader_add_defaults(&loader);
     const struct hm_conf_schema *schema = hm_settings_schema(&arena, &loader);
-    if (hm_given_option(given, 'm')) {
+    if (hm_invocation_option(invocation, 'm')) {
         hm_conf_print_manual(schema, "Configuration", &text);
     } else {
         json_auto_t *json = hm_show_settings_schema(schema, "Hivemind configuration");

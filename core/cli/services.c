@@ -35,10 +35,10 @@ static void append_check_results(struct hm_client *client, struct hm_instances_r
     }
 }
 
-int hm_run_services(struct hm_given *given)
+int hm_run_services(struct hm_invocation *invocation)
 {
-    struct hm_client *client = &given->client;
-    const struct hm_message *request = given->own;
+    struct hm_client *client = &invocation->client;
+    const struct hm_message *request = invocation->own;
     struct hm_message reply;
     struct hm_instances_reply *services = &reply.instances_reply;
     int code = hm_client_request(client, request, 0, HM_MSG_instances_reply, &reply);
@@ -48,11 +48,11 @@ int hm_run_services(struct hm_given *given)
     if (services->status != HM_OK) {
         return hm_complain_status(services->status, services->reason);
     }
-    if (given->words[0]) {
+    if (invocation->words[0]) {
         append_check_results(client, services);
     }
-    hm_print_reply(given, &reply);
-    if (services->reason.size && !given->options.json) { /* applies to the whole list */
+    hm_print_reply(invocation, &reply);
+    if (services->reason.size && !invocation->options.json) { /* applies to the whole list */
         printf("%.*s\n", HM_TEXT(services->reason));
     }
     return EXIT_OK;

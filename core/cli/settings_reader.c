@@ -111,8 +111,8 @@ static void report_no_modules(const struct hm_loader *loader, const struct hm_co
 {
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "cannot load %s %s: no modules found in ", what, HM_QUOTED(item->text));
-    for (size_t i = 0; i < loader->place_count; i++) {
-        hm_buf_printf(&text, "%s%s", i ? ", " : "", loader->places[i]);
+    for (size_t i = 0; i < loader->search_path_count; i++) {
+        hm_buf_printf(&text, "%s%s", i ? ", " : "", loader->search_paths[i]);
     }
     hm_conf_error(errors, &item->origin,
                   "%s. Set the module directory with `modules: [DIRECTORY]` or $HIVEMIND_MODULES",

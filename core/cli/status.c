@@ -43,18 +43,18 @@ static const struct argp_option options[] = {
     {0},
 };
 
-static int run_status(struct hm_given *given)
+static int run_status(struct hm_invocation *invocation)
 {
     struct hm_message reply;
     struct hm_message query = HM_MSG(status_query);
-    int code = hm_client_request(&given->client, &query, 0, HM_MSG_status_reply, &reply);
+    int code = hm_client_request(&invocation->client, &query, 0, HM_MSG_status_reply, &reply);
     if (code != EXIT_OK) {
         return code;
     }
-    if (given->options.json) {
-        hm_print_reply(given, &reply);
+    if (invocation->options.json) {
+        hm_print_reply(invocation, &reply);
     } else {
-        print_fields(&reply.status_reply, hm_given_option(given, 'a') != NULL);
+        print_fields(&reply.status_reply, hm_invocation_option(invocation, 'a') != NULL);
     }
     return hm_status_exit_code((enum hm_status)reply.status_reply.status);
 }

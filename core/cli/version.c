@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-static int run_version(struct hm_given *)
+static int run_version(struct hm_invocation *)
 {
     puts(argp_program_version);
     return EXIT_OK;

@@ -27,19 +27,19 @@ static int open_plain(const char *path, struct stat *about)
 {
     char opened[sizeof "/proc/self/fd/-2147483648"];
     struct stat link = {0};
-    int place = open(path, O_PATH | O_CLOEXEC | O_NOFOLLOW);
-    if (place >= 0 && fstat(place, &link) == 0 && S_ISLNK(link.st_mode)) {
-        close(place);
-        place = open(path, O_PATH | O_CLOEXEC);
+    int path_fd = open(path, O_PATH | O_CLOEXEC | O_NOFOLLOW);
+    if (path_fd >= 0 && fstat(path_fd, &link) == 0 && S_ISLNK(link.st_mode)) {
+        close(path_fd);
+        path_fd = open(path, O_PATH | O_CLOEXEC);
     }
-    if (place < 0) {
+    if (path_fd < 0) {
         return -1;
     }
-    snprintf(opened, sizeof opened, "/proc/self/fd/%d", place);
-    bool is_plain = fstat(place, about) == 0 && S_ISREG(about->st_mode);
+    snprintf(opened, sizeof opened, "/proc/self/fd/%d", path_fd);
+    bool is_plain = fstat(path_fd, about) == 0 && S_ISREG(about->st_mode);
     errno = is_plain ? EXDEV : EINVAL;
     int fd = is_plain && may_link(&link, about) ? open(opened, O_RDONLY | O_CLOEXEC) : -1;
-    hm_close(place);
+    hm_close(path_fd);
     return fd;
 }
 

@@ -267,7 +267,7 @@ static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decisi
     struct hm_failure_decision_inquiry *inquiry = &HM_APPEND(decision->inquiries, decision->count);
     *inquiry = (struct hm_failure_decision_inquiry){.target = peer,
                                                     .incarnation = incarnation,
-                                                    .doubted = !hm_id_is_none(by),
+                                                    .probe_failed = !hm_id_is_none(by),
                                                     .opened_at = now,
                                                     .round_at = now + ANSWER_MS};
     query_observers(decision, now, inquiry, by);
@@ -277,10 +277,10 @@ static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decisi
 /* ---- counting ---- */
 
 /* Returns true if an observer suspects the node and no observer has found it alive. */
-static bool is_doubted(const struct hm_failure_decision *decision, const struct hm_id *id)
+static bool is_suspected(const struct hm_failure_decision *decision, const struct hm_id *id)
 {
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, id);
-    return inquiry && inquiry->doubted && count_voices(inquiry, ALIVE) == 0;
+    return inquiry && inquiry->probe_failed && count_voices(inquiry, ALIVE) == 0;
 }
 
 /* Ignores observers that were removed after they responded, because they may have been
@@ -303,7 +303,7 @@ static bool is_gone(struct hm_failure_decision *decision,
         struct hm_peer known;
         requested += decision->config.member(decision->config.context, &voice->peer.id, &known);
         if (voice->response == SILENT || !counts_as_observer(decision, &voice->peer.id) ||
-            (voice->response == QUERIED && is_doubted(decision, &voice->peer.id))) {
+            (voice->response == QUERIED && is_suspected(decision, &voice->peer.id))) {
             continue;
         }
         d++;
@@ -415,7 +415,7 @@ static void handle_suspect(struct hm_failure_decision *decision, hm_ms now,
     if (suspect->incarnation > inquiry->incarnation) {
         inquiry->incarnation = suspect->incarnation;
     }
-    inquiry->doubted = true;
+    inquiry->probe_failed = true;
     if (voice) {
         voice->response = voice->response == GONE ? GONE : PROBING;
         voice->at = now; /* the observer itself is alive */
@@ -453,7 +453,7 @@ static void handle_report(struct hm_failure_decision *decision, hm_ms now,
     if (report->gone && report->incarnation > inquiry->incarnation) {
         inquiry->incarnation = report->incarnation;
     }
-    inquiry->doubted = inquiry->doubted || report->gone;
+    inquiry->probe_failed = inquiry->probe_failed || report->gone;
     inquiry->disputed = inquiry->disputed || !report->gone;
     decide_inquiry(decision, now, inquiry);
     if (!report->gone && !inquiry->decided) {
@@ -520,7 +520,7 @@ static void requery_observer(struct hm_failure_decision *decision, hm_ms now,
 static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_t at)
 {
     uint8_t count = decision->inquiries[at].voice_count;
-    bool doubted = decision->inquiries[at].doubted;
+    bool probe_failed = decision->inquiries[at].probe_failed;
     bool disputed = count_voices(&decision->inquiries[at], GONE) > 0;
     bool found = !disputed && count_voices(&decision->inquiries[at], ALIVE) > 0;
     struct hm_id none = {{0}};
@@ -532,7 +532,7 @@ static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_
         }
         hm_ms limit = voice->response == GONE ? VOICE_MS : ANSWER_MS;
         bool silent = voice->response != ALIVE && now >= voice->at + limit;
-        bool wordless = doubted && voice->response == QUERIED && now >= voice->at + CONFIRM_MS;
+        bool wordless = probe_failed && voice->response == QUERIED && now >= voice->at + CONFIRM_MS;
         bool satisfied = found && voice->response == PROBING;
         if (voice->response == SILENT || satisfied || (!silent && !wordless)) {
             continue;
@@ -586,9 +586,9 @@ void hm_failure_decision_tick(struct hm_failure_decision *decision, hm_ms now)
 }
 
 /* Returns true if the target was suspected in this round and has not been found alive. */
-static bool is_new_doubt(const struct hm_failure_decision_inquiry *inquiry)
+static bool is_new_suspicion(const struct hm_failure_decision_inquiry *inquiry)
 {
-    return inquiry->doubted && !inquiry->decided && inquiry->rounds == 0 &&
+    return inquiry->probe_failed && !inquiry->decided && inquiry->rounds == 0 &&
            count_voices(inquiry, ALIVE) == 0;
 }
 
@@ -598,7 +598,7 @@ static bool is_new_doubt(const struct hm_failure_decision_inquiry *inquiry)
 static bool is_between_watermarks(const struct hm_failure_decision_inquiry *inquiry)
 {
     size_t least = inquiry->voice_count < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
-    return is_new_doubt(inquiry) &&
+    return is_new_suspicion(inquiry) &&
            count_voices(inquiry, PROBING) + count_voices(inquiry, GONE) >= least;
 }
 
@@ -614,7 +614,7 @@ static bool awaits_more(const struct hm_failure_decision *decision)
         const struct hm_failure_decision_inquiry *inquiry = &decision->inquiries[i];
         unreported += inquiry->decided && !inquiry->reported_until;
         more = more || is_between_watermarks(inquiry);
-        maybe_more = maybe_more || is_new_doubt(inquiry);
+        maybe_more = maybe_more || is_new_suspicion(inquiry);
     }
     more = more || (maybe_more && unreported >= LOW_WATERMARK);
     return more && unreported < decision->config.gone_max;

@@ -60,12 +60,12 @@ struct hm_failure_decision_inquiry {
     uint64_t incarnation; /* highest reported incarnation of the target */
     struct hm_failure_decision_voice *voices;
     uint8_t voice_count;
-    uint8_t rounds;  /* completed rounds of waiting for responses */
-    uint8_t relayed; /* number of suspicions forwarded to the observers */
-    bool controls;   /* the control nodes are also probing */
-    bool doubted;    /* an observer's probe of the target failed */
-    bool disputed;   /* an observer found the target alive */
-    bool decided;    /* enough observers report the target as gone */
+    uint8_t rounds;    /* completed rounds of waiting for responses */
+    uint8_t relayed;   /* number of suspicions forwarded to the observers */
+    bool controls;     /* the control nodes are also probing */
+    bool probe_failed; /* an observer's probe of the target failed */
+    bool disputed;     /* an observer found the target alive */
+    bool decided;      /* enough observers report the target as gone */
     enum hm_failure_grace grace;
     hm_ms opened_at;
     hm_ms next_at;        /* time of the next review */

@@ -73,17 +73,17 @@ static void forget_tries(struct hm_feed *feed)
     }
 }
 
-void hm_feed_start(struct hm_feed *feed, struct hm_feed_position place)
+void hm_feed_start(struct hm_feed *feed, struct hm_feed_position cursor)
 {
     drop_all(feed);
     hm_outbox_drop(&feed->outbox, HM_EFFECT_APPLY); /* the queued events precede the new position */
     feed->started = true;
     feed->gave_up = false;
     /* An unverified position may be bogus. Clamp it to prevent overflow. */
-    place.position = hm_min(place.position, (uint64_t)INT64_MAX);
-    feed->place = place;
-    feed->first_held = place.position + 1;
-    feed->base_epoch = place.epoch;
+    cursor.position = hm_min(cursor.position, (uint64_t)INT64_MAX);
+    feed->cursor = cursor;
+    feed->first_held = cursor.position + 1;
+    feed->base_epoch = cursor.epoch;
     feed->history = (struct hm_id){0};
     feed->pull_at = 0; /* neighbours may already be known to have later events */
     feed->pull_until = HM_NEVER;
@@ -103,10 +103,10 @@ bool hm_feed_is_ahead(struct hm_feed_position a, struct hm_feed_position b)
     return a.epoch != b.epoch ? a.epoch > b.epoch : a.position > b.position;
 }
 
-static void raise_link_position(struct hm_feed_link *link, struct hm_feed_position place)
+static void raise_link_position(struct hm_feed_link *link, struct hm_feed_position cursor)
 {
-    if (hm_feed_is_ahead(place, link->place)) {
-        link->place = place;
+    if (hm_feed_is_ahead(cursor, link->cursor)) {
+        link->cursor = cursor;
     }
 }
 
@@ -122,15 +122,15 @@ static void give_up(struct hm_feed *feed)
 {
     if (!feed->gave_up && !feed->config.source) {
         feed->gave_up = true;
-        hm_outbox_notify(&feed->outbox, HM_FEED_BEHIND, NULL, feed->place.position);
+        hm_outbox_notify(&feed->outbox, HM_FEED_BEHIND, NULL, feed->cursor.position);
     }
 }
 
 /* Returns true, and notifies HM_FEED_BEHIND, if a resync is cheaper than pulling the missing
  * events. */
-static bool is_too_far_behind(struct hm_feed *feed, struct hm_feed_position place)
+static bool is_too_far_behind(struct hm_feed *feed, struct hm_feed_position cursor)
 {
-    bool far = feed->config.leap && place.position > feed->place.position + feed->config.leap;
+    bool far = feed->config.leap && cursor.position > feed->cursor.position + feed->config.leap;
     if (far) {
         give_up(feed);
     }
@@ -155,11 +155,11 @@ epoch_raised_by(struct hm_feed *feed, const struct hm_event *event, struct hm_me
 static bool continues_history(struct hm_feed *feed, const struct hm_event *event)
 {
     struct hm_message body;
-    if (event->epoch == feed->place.epoch || feed->place.position == 0) {
+    if (event->epoch == feed->cursor.epoch || feed->cursor.position == 0) {
         return true;
     }
     const struct hm_epoch_raised *raised = epoch_raised_by(feed, event, &body);
-    return event->epoch > feed->place.epoch && raised &&
+    return event->epoch > feed->cursor.epoch && raised &&
            (hm_id_is_none(&feed->history) || hm_id_equal(&feed->history, &raised->last_history));
 }
 
@@ -231,10 +231,10 @@ static void make_room(struct hm_feed *feed, uint64_t position)
  * limits. */
 static void check_held(const struct hm_feed *feed)
 {
-    uint64_t held = feed->place.position + 1 - feed->first_held;
+    uint64_t held = feed->cursor.position + 1 - feed->first_held;
     HM_ASSERT(held <= feed->held_capacity && feed->held_capacity <= feed->config.ring_events);
     HM_ASSERT(held == 0 || held_at(feed, feed->first_held)->position == feed->first_held);
-    HM_ASSERT(held == 0 || held_at(feed, feed->place.position)->position == feed->place.position);
+    HM_ASSERT(held == 0 || held_at(feed, feed->cursor.position)->position == feed->cursor.position);
     HM_ASSERT(held > 0 || feed->held_bytes == 0);
     HM_ASSERT(held <= 1 || feed->held_bytes <= feed->config.ring_bytes);
 }
@@ -249,7 +249,7 @@ static void check_feed(const struct hm_feed *feed, hm_ms now)
     HM_ASSERT(feed->early_count <= (feed->early ? EARLY_MAX : 0));
     for (size_t i = 0; feed->early_count && i < hm_check_count(EARLY_MAX); i++) {
         const struct hm_feed_held *early = &feed->early[hm_check_at(EARLY_MAX, now, i)];
-        HM_ASSERT(!early->bytes.data || early->position > feed->place.position);
+        HM_ASSERT(!early->bytes.data || early->position > feed->cursor.position);
     }
     hm_feed_check_links(feed);
 }
@@ -270,11 +270,11 @@ static const struct hm_event *decode_event(struct hm_feed *feed, struct hm_bytes
     return &message->feed_event.event;
 }
 
-static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_feed_position place,
+static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_feed_position cursor,
                           struct hm_bytes bytes, const struct hm_id *except)
 {
     HM_EACH(feed->links, feed->count, link) {
-        bool has_it = !hm_feed_is_ahead(place, link->place);
+        bool has_it = !hm_feed_is_ahead(cursor, link->cursor);
         if (has_it || (except && hm_id_equal(except, &link->id))) {
             continue;
         }
@@ -303,30 +303,30 @@ static void drop_early(struct hm_feed *feed, uint64_t position)
 static void deliver_next(struct hm_feed *feed, hm_ms now, const struct hm_event *event,
                          const struct hm_id *except, bool forward)
 {
-    struct hm_feed_position place = event_position(feed, event);
-    HM_ASSERT(place.position == feed->place.position + 1);
+    struct hm_feed_position cursor = event_position(feed, event);
+    HM_ASSERT(cursor.position == feed->cursor.position + 1);
     struct hm_bytes bytes = encode_event(feed, event);
-    make_room(feed, place.position);
-    *held_at(feed, place.position) =
-        (struct hm_feed_held){place.epoch, place.position, hm_bytes_copy(bytes)};
+    make_room(feed, cursor.position);
+    *held_at(feed, cursor.position) =
+        (struct hm_feed_held){cursor.epoch, cursor.position, hm_bytes_copy(bytes)};
     feed->held_bytes += bytes.size;
-    if (place.epoch != feed->place.epoch) {
+    if (cursor.epoch != feed->cursor.epoch) {
         struct hm_message body;
         const struct hm_epoch_raised *raised = epoch_raised_by(feed, event, &body);
         feed->history = raised ? raised->history : (struct hm_id){0};
     }
-    feed->place = place;
-    drop_early(feed, place.position);
-    while (feed->held_bytes > feed->config.ring_bytes && feed->first_held < place.position) {
+    feed->cursor = cursor;
+    drop_early(feed, cursor.position);
+    while (feed->held_bytes > feed->config.ring_bytes && feed->first_held < cursor.position) {
         drop_oldest(feed);
     }
     if (!feed->config.source) {
         struct hm_effect effect = {
-            .kind = HM_EFFECT_APPLY, .number = place.position, .message = bytes};
+            .kind = HM_EFFECT_APPLY, .number = cursor.position, .message = bytes};
         hm_outbox_push(&feed->outbox, &effect, NULL);
     }
     if (forward) {
-        forward_event(feed, now, place, bytes, except);
+        forward_event(feed, now, cursor, bytes, except);
     }
 }
 
@@ -335,10 +335,10 @@ void hm_feed_publish(struct hm_feed *feed, hm_ms now, const struct hm_event *eve
     uint64_t position = event_position(feed, event).position;
     HM_ASSERT(feed->config.source && feed->started);
     hm_arena_clear(&feed->arena);
-    if (position > feed->place.position + 1) { /* Raft installed a snapshot */
+    if (position > feed->cursor.position + 1) { /* Raft installed a snapshot */
         hm_feed_start(feed, (struct hm_feed_position){event->epoch, position - 1});
     }
-    if (position > feed->place.position) {
+    if (position > feed->cursor.position) {
         deliver_next(feed, now, event, NULL, true);
     }
     check_feed(feed, now);
@@ -361,7 +361,7 @@ static struct hm_feed_link *choose_link(struct hm_feed *feed)
     uint64_t seen = 0;
     for (size_t i = 0; i <= feed->count; i++) {
         struct hm_feed_link *link = &feed->links[i];
-        if (hm_feed_is_ahead(link->place, feed->place) && !link->tried && !link->behind &&
+        if (hm_feed_is_ahead(link->cursor, feed->cursor) && !link->tried && !link->behind &&
             hm_random_below(&feed->random, ++seen) == 0) {
             chosen = link;
         }
@@ -372,7 +372,7 @@ static struct hm_feed_link *choose_link(struct hm_feed *feed)
 static bool is_behind(const struct hm_feed *feed)
 {
     return HM_FIND(feed->links, feed->count + 1, link,
-                   hm_feed_is_ahead(link->place, feed->place)) != NULL;
+                   hm_feed_is_ahead(link->cursor, feed->cursor)) != NULL;
 }
 
 /* Called when all links that are ahead have been tried. If one of them no longer has the events,
@@ -380,7 +380,7 @@ static bool is_behind(const struct hm_feed *feed)
 static void retry_links(struct hm_feed *feed, hm_ms now)
 {
     for (size_t i = 0; i <= feed->count; i++) {
-        if (feed->links[i].behind && hm_feed_is_ahead(feed->links[i].place, feed->place)) {
+        if (feed->links[i].behind && hm_feed_is_ahead(feed->links[i].cursor, feed->cursor)) {
             give_up(feed);
             return;
         }
@@ -406,7 +406,7 @@ static void send_pull(struct hm_feed *feed, hm_ms now)
         retry_links(feed, now);
         return;
     }
-    struct hm_message message = HM_MSG(feed_pull, .feed = feed->config.feed, .after = feed->place);
+    struct hm_message message = HM_MSG(feed_pull, .feed = feed->config.feed, .after = feed->cursor);
     struct hm_peer peer = hm_feed_peer_of(feed, link);
     hm_outbox_send(&feed->outbox, &peer, &message);
     link->theirs = HM_FEED_PUSHES; /* a pull also asks for pushes */
@@ -428,11 +428,12 @@ static bool pull_is_answered(struct hm_feed *feed, const struct hm_peer *by)
  * includes the links that receive pushes. */
 static void send_news(struct hm_feed *feed, bool all)
 {
-    struct hm_message message = HM_MSG(feed_news, .feed = feed->config.feed, .place = feed->place);
+    struct hm_message message =
+        HM_MSG(feed_news, .feed = feed->config.feed, .cursor = feed->cursor);
     feed->announce_at = HM_NEVER;
     HM_EACH(feed->links, feed->count, link) {
         bool wants = link->ours == HM_FEED_ANNOUNCES || (all && link->ours == HM_FEED_PUSHES);
-        if (wants && hm_feed_is_ahead(feed->place, link->place)) {
+        if (wants && hm_feed_is_ahead(feed->cursor, link->cursor)) {
             struct hm_peer peer = hm_feed_peer_of(feed, link);
             hm_outbox_send(&feed->outbox, &peer, &message);
         }
@@ -468,21 +469,21 @@ hm_ms hm_feed_deadline(const struct hm_feed *feed)
 }
 
 void hm_feed_note_peer_position(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
-                                struct hm_feed_position place)
+                                struct hm_feed_position cursor)
 {
-    if (place.position == 0) {
+    if (cursor.position == 0) {
         return; /* that node does not have the feed */
     }
     struct hm_feed_link *link = hm_feed_link_of(feed, &from->id);
-    if (!link && !hm_feed_is_ahead(place, feed->place)) {
+    if (!link && !hm_feed_is_ahead(cursor, feed->cursor)) {
         return;
     }
     link = link ? link : hm_feed_link_for(feed, from);
-    raise_link_position(link, place);
-    if (feed->started && is_too_far_behind(feed, place)) {
+    raise_link_position(link, cursor);
+    if (feed->started && is_too_far_behind(feed, cursor)) {
         return;
     }
-    if (hm_feed_is_ahead(place, feed->place)) {
+    if (hm_feed_is_ahead(cursor, feed->cursor)) {
         plan_pull(feed, now + PULL_DELAY_MS);
     }
 }
@@ -495,14 +496,14 @@ static void send_range_start(const struct hm_feed *feed, struct hm_message *mess
     *message = HM_MSG(feed_range);
     message->feed_range.feed = feed->config.feed;
     message->feed_range.after = after;
-    message->feed_range.latest = feed->place;
+    message->feed_range.latest = feed->cursor;
 }
 
 /* Sends an empty range, which only reports this node's position. */
 static void send_position(struct hm_feed *feed, const struct hm_peer *to)
 {
     struct hm_message message;
-    send_range_start(feed, &message, feed->place);
+    send_range_start(feed, &message, feed->cursor);
     hm_outbox_send(&feed->outbox, to, &message);
 }
 
@@ -515,7 +516,7 @@ static void send_range(struct hm_feed *feed, const struct hm_peer *to,
     uint32_t count = 0;
     size_t bytes = 0;
     uint64_t position = after.position;
-    while (position < feed->place.position && count < RANGE_EVENTS_MAX) {
+    while (position < feed->cursor.position && count < RANGE_EVENTS_MAX) {
         const struct hm_feed_held *held = held_at(feed, ++position);
         bytes += held->bytes.size;
         if (bytes > RANGE_BYTES_MAX && count) {
@@ -536,8 +537,8 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
     if (link) {
         link->ours = hm_feed_is_unknown_peer(feed, link) ? HM_FEED_SILENT : HM_FEED_PUSHES;
     }
-    bool ended = after.epoch < feed->place.epoch && after.position > feed->place.position;
-    if (!ended && (after.epoch > feed->place.epoch || after.position > feed->place.position)) {
+    bool ended = after.epoch < feed->cursor.epoch && after.position > feed->cursor.position;
+    if (!ended && (after.epoch > feed->cursor.epoch || after.position > feed->cursor.position)) {
         /* The requester is ahead of this node, and must pull from another node. */
         send_position(feed, from);
         return HM_STALE;
@@ -558,9 +559,9 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
 static void deliver_buffered(struct hm_feed *feed, hm_ms now)
 {
     while (feed->early_count) {
-        struct hm_feed_held early = feed->early[(feed->place.position + 1) % EARLY_MAX];
+        struct hm_feed_held early = feed->early[(feed->cursor.position + 1) % EARLY_MAX];
         struct hm_message message;
-        if (!early.bytes.data || early.position != feed->place.position + 1) {
+        if (!early.bytes.data || early.position != feed->cursor.position + 1) {
             return;
         }
         feed->early[early.position % EARLY_MAX] = (struct hm_feed_held){0};
@@ -579,16 +580,17 @@ static void deliver_buffered(struct hm_feed *feed, hm_ms now)
 
 /* Buffers an out-of-order event. Returns false if the event is already buffered. */
 static bool keep_early(struct hm_feed *feed, const struct hm_event *event,
-                       struct hm_feed_position place)
+                       struct hm_feed_position cursor)
 {
     if (!feed->early) {
         feed->early = hm_alloc(EARLY_MAX, sizeof *feed->early);
     }
-    struct hm_feed_held *early = &feed->early[place.position % EARLY_MAX];
-    if (place.position - feed->place.position >= EARLY_MAX || event->body.size > EARLY_BYTES_MAX) {
+    struct hm_feed_held *early = &feed->early[cursor.position % EARLY_MAX];
+    if (cursor.position - feed->cursor.position >= EARLY_MAX ||
+        event->body.size > EARLY_BYTES_MAX) {
         return true; /* too large or too far ahead: pull it later */
     }
-    if (early->bytes.data && early->position == place.position && early->epoch == place.epoch) {
+    if (early->bytes.data && early->position == cursor.position && early->epoch == cursor.epoch) {
         return false;
     }
     if (!is_accepted(feed, event)) {
@@ -596,7 +598,7 @@ static bool keep_early(struct hm_feed *feed, const struct hm_event *event,
     }
     feed->early_count += early->bytes.data == NULL;
     free_held(early);
-    *early = (struct hm_feed_held){place.epoch, place.position,
+    *early = (struct hm_feed_held){cursor.epoch, cursor.position,
                                    hm_bytes_copy(encode_event(feed, event))};
     return true;
 }
@@ -604,18 +606,18 @@ static bool keep_early(struct hm_feed *feed, const struct hm_event *event,
 static enum hm_status handle_push(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
                                   const struct hm_event *event)
 {
-    struct hm_feed_position place = event_position(feed, event);
+    struct hm_feed_position cursor = event_position(feed, event);
     struct hm_feed_link *link = hm_feed_link_for(feed, from);
-    if (place.position == 0) {
+    if (cursor.position == 0) {
         return HM_BAD_ARGUMENT;
     }
-    raise_link_position(link, place);
-    if (place.epoch < feed->place.epoch && place.position > feed->place.position) {
+    raise_link_position(link, cursor);
+    if (cursor.epoch < feed->cursor.epoch && cursor.position > feed->cursor.position) {
         send_position(feed, from); /* the sender's epoch has ended: send the new one */
         return HM_STALE;
     }
-    if (place.position <= feed->place.position) {
-        if (place.epoch > feed->place.epoch) {
+    if (cursor.position <= feed->cursor.position) {
+        if (cursor.epoch > feed->cursor.epoch) {
             plan_pull(feed, now); /* the response shows whether the histories match */
         }
         hm_feed_link_repeated(feed, now, link);
@@ -626,12 +628,12 @@ static enum hm_status handle_push(struct hm_feed *feed, hm_ms now, const struct 
         hm_feed_link_repeated(feed, now, link);
         return HM_STALE;
     }
-    if (place.position > feed->place.position + 1) {
-        if (is_too_far_behind(feed, place)) {
+    if (cursor.position > feed->cursor.position + 1) {
+        if (is_too_far_behind(feed, cursor)) {
             return HM_STALE;
         }
         plan_pull(feed, now + PULL_DELAY_MS);
-        if (!keep_early(feed, event, place)) {
+        if (!keep_early(feed, event, cursor)) {
             hm_feed_link_repeated(feed, now, link);
         }
         return HM_OK;
@@ -649,17 +651,17 @@ static enum hm_status handle_range(struct hm_feed *feed, hm_ms now, const struct
                                    const struct hm_feed_range *range)
 {
     struct hm_feed_link *link = hm_feed_link_for(feed, from);
-    uint64_t before = feed->place.position;
+    uint64_t before = feed->cursor.position;
     bool answer = pull_is_answered(feed, from);
     bool forward = range->events_count <= FORWARD_RANGE_MAX;
     bool is_refused = false;
-    link->place = range->latest; /* even if lower than the recorded position */
+    link->cursor = range->latest; /* even if lower than the recorded position */
     if (feed->config.source) {
         return HM_STALE;
     }
     for (uint32_t i = 0; i < range->events_count; i++) {
         const struct hm_event *event = &range->events[i];
-        if (event_position(feed, event).position != feed->place.position + 1) {
+        if (event_position(feed, event).position != feed->cursor.position + 1) {
             continue;
         }
         if (!may_deliver(feed, event)) {
@@ -669,7 +671,7 @@ static enum hm_status handle_range(struct hm_feed *feed, hm_ms now, const struct
         deliver_next(feed, now, event, &from->id, forward);
     }
     deliver_buffered(feed, now);
-    if (feed->place.position > before) {
+    if (feed->cursor.position > before) {
         hm_feed_link_delivered(feed, now, link);
         forget_tries(feed);
     } else if (answer && range->events_count && !is_refused) {
@@ -679,10 +681,10 @@ static enum hm_status handle_range(struct hm_feed *feed, hm_ms now, const struct
     }
     if (is_behind(feed)) {
         plan_pull(feed, now);
-    } else if (feed->place.position > before && !forward) {
+    } else if (feed->cursor.position > before && !forward) {
         send_news(feed, true);
     }
-    return feed->place.position > before ? HM_OK : HM_STALE;
+    return feed->cursor.position > before ? HM_OK : HM_STALE;
 }
 
 static enum hm_status handle_behind(struct hm_feed *feed, hm_ms now, const struct hm_peer *from)
@@ -752,7 +754,7 @@ static enum hm_status handle_message(struct hm_feed *feed, hm_ms now, const stru
     case HM_MSG_feed_quiet:
         return handle_quiet(feed, from, message->feed_quiet.wants_news);
     case HM_MSG_feed_news:
-        hm_feed_note_peer_position(feed, now, from, message->feed_news.place);
+        hm_feed_note_peer_position(feed, now, from, message->feed_news.cursor);
         if (now + ANNOUNCE_EARLY_MS >= feed->announce_at) {
             send_news(feed, false);
         }
@@ -777,7 +779,7 @@ bool hm_feed_agrees(struct hm_feed *feed, const struct hm_feed_range *range)
         struct hm_message held;
         struct hm_event theirs = hm_event_unsigned(&range->events[i]);
         uint64_t position = event_position(feed, &theirs).position;
-        if (position < feed->first_held || position > feed->place.position) {
+        if (position < feed->first_held || position > feed->cursor.position) {
             continue;
         }
         const struct hm_event *event = decode_event(feed, held_at(feed, position)->bytes, &held);
@@ -792,12 +794,12 @@ bool hm_feed_agrees(struct hm_feed *feed, const struct hm_feed_range *range)
 
 struct hm_feed_position hm_feed_current_position(const struct hm_feed *feed)
 {
-    return feed->place;
+    return feed->cursor;
 }
 
 struct hm_feed_position hm_feed_position_at(const struct hm_feed *feed, uint64_t position)
 {
-    return position < feed->place.position
+    return position < feed->cursor.position
                ? (struct hm_feed_position){epoch_at(feed, position), position}
-               : feed->place;
+               : feed->cursor;
 }

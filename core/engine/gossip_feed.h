@@ -47,7 +47,7 @@ enum hm_feed_voice {
 
 /* A neighbour in this feed. */
 struct hm_feed_link {
-    struct hm_feed_position place; /* the neighbour has at least the events up to here */
+    struct hm_feed_position cursor; /* the neighbour has at least the events up to here */
     struct hm_id id;
     hm_ms requested_at; /* when this node last asked the neighbour to change `theirs` */
     uint8_t theirs; /* how the neighbour announces events; at most one link has HM_FEED_ANNOUNCES */
@@ -75,8 +75,8 @@ struct hm_feed {
     struct hm_outbox outbox;
     struct hm_arena arena;
     struct hm_buf scratch;
-    struct hm_feed_position place; /* all events up to here are delivered */
-    struct hm_id history;          /* history id of place.epoch; zero if unknown */
+    struct hm_feed_position cursor; /* all events up to here are delivered */
+    struct hm_id history;           /* history id of cursor.epoch; zero if unknown */
     /* Ring of the events first_held .. place.position, indexed by position % held_capacity. */
     struct hm_feed_held *held;
     /* Position of the oldest held event; place.position + 1 if no event is held. */
@@ -96,10 +96,10 @@ struct hm_feed {
 void hm_feed_init(struct hm_feed *feed, const struct hm_feed_config *config, uint64_t seed);
 void hm_feed_fini(struct hm_feed *feed);
 
-/* Starts delivery after `place`. The node must already have all earlier events, from a digest, a
+/* Starts delivery after `cursor`. The node must already have all earlier events, from a digest, a
  * snapshot or the journal. Also restarts the feed after HM_FEED_BEHIND. Before the first call,
  * all input is rejected, but the positions of other nodes are recorded. */
-void hm_feed_start(struct hm_feed *feed, struct hm_feed_position place);
+void hm_feed_start(struct hm_feed *feed, struct hm_feed_position cursor);
 
 /* Sets the history id of the epoch in which the feed was started. The feed then refuses to enter
  * an epoch with a different predecessor. The id is updated whenever the feed enters a new epoch. */
@@ -123,7 +123,7 @@ enum hm_status hm_feed_input(struct hm_feed *feed, hm_ms now, const struct hm_pe
 HM_MUST_USE bool hm_feed_agrees(struct hm_feed *feed, const struct hm_feed_range *range);
 /* Records the feed position that `from` reported in a ping or ack. */
 void hm_feed_note_peer_position(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
-                                struct hm_feed_position place);
+                                struct hm_feed_position cursor);
 
 /* Returns true if `a` is later in the feed than `b`. Epochs are compared first. */
 bool hm_feed_is_ahead(struct hm_feed_position a, struct hm_feed_position b);

@@ -407,7 +407,7 @@ static enum hm_status replay_record(struct recovery *recovery, const struct foun
                                     uint64_t offset, struct hm_bytes body)
 {
     struct hm_reader in = hm_reader_of(body);
-    struct journal_position place = {segment->file->name, offset, recovery->error};
+    struct journal_position position = {segment->file->name, offset, recovery->error};
     while (hm_reader_left(&in)) {
         struct hm_message message;
         hm_arena_clear(&recovery->record);
@@ -418,13 +418,13 @@ static enum hm_status replay_record(struct recovery *recovery, const struct foun
             replay->hard_state = message.log_hard_state;
         } else if (status == HM_OK && message.kind == HM_MSG_log_append) {
             const struct hm_log_append *append = &message.log_append;
-            status = journal_replay_append(replay_of(recovery, append->log), &place, append);
+            status = journal_replay_append(replay_of(recovery, append->log), &position, append);
         } else if (status == HM_OK && message.kind == HM_MSG_log_moved) {
             const struct hm_log_moved *moved = &message.log_moved;
-            status = journal_replay_moved(replay_of(recovery, moved->log), &place, moved);
+            status = journal_replay_moved(replay_of(recovery, moved->log), &position, moved);
         } else if (status == HM_OK && message.kind == HM_MSG_log_snapshot) {
             const struct hm_log_snapshot *mark = &message.log_snapshot;
-            journal_replay_mark(replay_of(recovery, mark->log), &place, mark);
+            journal_replay_mark(replay_of(recovery, mark->log), &position, mark);
         } else if (status == HM_OK && message.kind == HM_MSG_log_forget) {
             struct journal_replay *replay = replay_of(recovery, message.log_forget.log);
             replay->forgotten = true;

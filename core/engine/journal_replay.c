@@ -43,14 +43,14 @@ static void drop_entries(struct journal_replay *replay, size_t count)
 }
 
 enum hm_status journal_replay_append(struct journal_replay *replay,
-                                     const struct journal_position *place,
+                                     const struct journal_position *position,
                                      const struct hm_log_append *append)
 {
     uint64_t covered = covered_by(replay);
     uint64_t next = replay->base + replay->count + 1;
     if (append->first_index == 0 || append->first_index > UINT64_MAX / 2) {
-        hm_buf_printf(place->error, "%s at byte %" PRIu64 ": entries have an invalid index",
-                      place->file, place->offset);
+        hm_buf_printf(position->error, "%s at byte %" PRIu64 ": entries have an invalid index",
+                      position->file, position->offset);
         return HM_DAMAGED;
     }
     if (append->entries_count == 0 && append->first_index >= next) {
@@ -61,7 +61,7 @@ enum hm_status journal_replay_append(struct journal_replay *replay,
         LACKS(replay,
               "%s at byte %" PRIu64 ": the preceding entries %" PRIu64 " to %" PRIu64
               " of log %" PRIu32 " are missing",
-              place->file, place->offset, next, append->first_index - 1, append->log);
+              position->file, position->offset, next, append->first_index - 1, append->log);
         return HM_OK;
     }
     if (append->first_index > next || append->first_index <= replay->base) {
@@ -79,13 +79,14 @@ enum hm_status journal_replay_append(struct journal_replay *replay,
  * first piece of a move directly follows the snapshot, so there is no gap even if the older
  * segments were removed. */
 enum hm_status journal_replay_moved(struct journal_replay *replay,
-                                    const struct journal_position *place,
+                                    const struct journal_position *position,
                                     const struct hm_log_moved *moved)
 {
     uint64_t covered = covered_by(replay);
     if (moved->first_index == 0 || moved->first_index > UINT64_MAX / 2) {
-        hm_buf_printf(place->error, "%s at byte %" PRIu64 ": moved entries have an invalid index",
-                      place->file, place->offset);
+        hm_buf_printf(position->error,
+                      "%s at byte %" PRIu64 ": moved entries have an invalid index", position->file,
+                      position->offset);
         return HM_DAMAGED;
     }
     if (moved->first_index <= covered + 1) {
@@ -94,7 +95,7 @@ enum hm_status journal_replay_moved(struct journal_replay *replay,
         LACKS(replay,
               "%s at byte %" PRIu64 ": moved entries of log %" PRIu32 " before %" PRIu64
               " are missing",
-              place->file, place->offset, moved->log, moved->first_index);
+              position->file, position->offset, moved->log, moved->first_index);
         return HM_OK;
     }
     if (moved->first_index > replay->base + replay->count + 1) {
@@ -112,7 +113,7 @@ enum hm_status journal_replay_moved(struct journal_replay *replay,
     return HM_OK;
 }
 
-void journal_replay_mark(struct journal_replay *replay, const struct journal_position *place,
+void journal_replay_mark(struct journal_replay *replay, const struct journal_position *position,
                          const struct hm_log_snapshot *mark)
 {
     if (mark->last_index <= replay->mark) {
@@ -123,7 +124,7 @@ void journal_replay_mark(struct journal_replay *replay, const struct journal_pos
         journal_snapshot_name(name, mark->log);
         LACKS(replay,
               "%s at byte %" PRIu64 " refers to a snapshot at log index %" PRIu64 ", but %s is %s",
-              place->file, place->offset, mark->last_index, name,
+              position->file, position->offset, mark->last_index, name,
               replay->has_snapshot ? "older" : "missing");
         return;
     }

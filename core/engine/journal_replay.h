@@ -29,12 +29,12 @@ struct journal_position {
 /* Replay one message. On HM_DAMAGED, place->error holds the reason. Missing entries are only
  * recorded in `damage`, because a later record may delete the log. */
 HM_MUST_USE enum hm_status journal_replay_append(struct journal_replay *replay,
-                                                 const struct journal_position *place,
+                                                 const struct journal_position *position,
                                                  const struct hm_log_append *append);
 HM_MUST_USE enum hm_status journal_replay_moved(struct journal_replay *replay,
-                                                const struct journal_position *place,
+                                                const struct journal_position *position,
                                                 const struct hm_log_moved *moved);
-void journal_replay_mark(struct journal_replay *replay, const struct journal_position *place,
+void journal_replay_mark(struct journal_replay *replay, const struct journal_position *position,
                          const struct hm_log_snapshot *mark);
 
 /* Applies a snapshot that no record references, because of a crash between the two writes. Call

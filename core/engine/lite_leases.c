@@ -184,7 +184,7 @@ void hm_lite_leases_set_candidates(struct hm_lite_leases *leases, hm_ms,
     struct hm_lite_leases_candidate *fresh = hm_alloc(count + 1, sizeof *fresh);
     for (size_t i = 0; i < count; i++) {
         const struct hm_lite_leases_candidate *old = hm_lite_candidate(leases, &peers[i].id);
-        fresh[i] = (struct hm_lite_leases_candidate){peers[i], old && old->doubtful};
+        fresh[i] = (struct hm_lite_leases_candidate){peers[i], old && old->is_suspect};
     }
     hm_free(leases->candidates);
     leases->candidates = fresh;
@@ -194,12 +194,14 @@ void hm_lite_leases_set_candidates(struct hm_lite_leases *leases, hm_ms,
     }
 }
 
-void hm_lite_leases_set_doubts(struct hm_lite_leases *leases, const struct hm_id *ids, size_t count)
+void hm_lite_leases_set_suspects(struct hm_lite_leases *leases, const struct hm_id *ids,
+                                 size_t count)
 {
     for (size_t i = 0; i < leases->candidate_count; i++) {
-        leases->candidates[i].doubtful = false;
-        for (size_t at = 0; at < count && !leases->candidates[i].doubtful; at++) {
-            leases->candidates[i].doubtful = hm_id_equal(&ids[at], &leases->candidates[i].peer.id);
+        leases->candidates[i].is_suspect = false;
+        for (size_t at = 0; at < count && !leases->candidates[i].is_suspect; at++) {
+            leases->candidates[i].is_suspect =
+                hm_id_equal(&ids[at], &leases->candidates[i].peer.id);
         }
     }
 }

@@ -40,7 +40,7 @@ enum hm_lite_leases_notice {
 
 struct hm_lite_leases_candidate {
     struct hm_peer peer;
-    bool doubtful; /* the member is suspect, so it ranks last */
+    bool is_suspect; /* the member is suspect, so it ranks last */
 };
 
 /* A lease held by this node. */
@@ -118,8 +118,8 @@ void hm_lite_leases_set_cluster(struct hm_lite_leases *leases, uint64_t cluster)
 void hm_lite_leases_set_candidates(struct hm_lite_leases *leases, hm_ms now,
                                    const struct hm_peer *peers, size_t count);
 /* Marks these candidates as suspect, and all others as not. */
-void hm_lite_leases_set_doubts(struct hm_lite_leases *leases, const struct hm_id *ids,
-                               size_t count);
+void hm_lite_leases_set_suspects(struct hm_lite_leases *leases, const struct hm_id *ids,
+                                 size_t count);
 
 /* Handles a keepalive. `endorsement` is the signature that follows it, or NULL. Returns HM_OK if
  * this node now holds the lease, HM_BUSY if the signature rate limit dropped the keepalive, and

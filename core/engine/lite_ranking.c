@@ -19,13 +19,13 @@ static uint64_t rendezvous_score(const struct hm_id *lite, const struct hm_id *w
 }
 
 struct rank {
-    bool doubtful;
+    bool is_suspect;
     uint64_t score;
 };
 
 static bool comes_before(const struct rank *a, const struct rank *b)
 {
-    return a->doubtful != b->doubtful ? b->doubtful : a->score > b->score;
+    return a->is_suspect != b->is_suspect ? b->is_suspect : a->score > b->score;
 }
 
 size_t hm_lite_leases_rank(const struct hm_lite_leases *leases, const struct hm_id *lite,
@@ -35,7 +35,7 @@ size_t hm_lite_leases_rank(const struct hm_lite_leases *leases, const struct hm_
     size_t count = 0;
     HM_ASSERT(capacity <= HM_LITE_LEASES_RANKED_MAX);
     HM_EACH(leases->candidates, leases->candidate_count, one) {
-        struct rank rank = {one->doubtful, rendezvous_score(lite, &one->peer.id)};
+        struct rank rank = {one->is_suspect, rendezvous_score(lite, &one->peer.id)};
         size_t at = count;
         while (at > 0 && comes_before(&rank, &ranks[at - 1])) {
             at--;

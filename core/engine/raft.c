@@ -37,7 +37,7 @@ void hm_raft_free(struct hm_raft *raft)
         return;
     }
     raft_peers_clear(raft);
-    raft_snapshot_drop(raft->lent);
+    raft_snapshot_drop(raft->pinned_snapshot);
     raft_snapshot_drop(raft->snapshot);
     raft_snapshot_drop(raft->served);
     raft_log_fini(&raft->log);
@@ -401,7 +401,7 @@ bool hm_raft_output(struct hm_raft *raft, struct hm_effect *out)
         raft_commit_restored(raft);
     }
     if (hm_outbox_is_empty(&raft->outbox)) {
-        raft_snapshot_release_lent(raft);
+        raft_snapshot_unpin(raft);
         raft_replicate(raft); /* send first, so that all disks write in parallel */
         raft_save_log(raft);
     }

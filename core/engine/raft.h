@@ -42,7 +42,7 @@ struct hm_raft_config {
      * if hm_raft_hand_on is used, because the state could be ahead of the writes. */
     uint32_t unwritten_bytes_max;
     /* Makes elections after a restart tolerate several rolled-back disks (see raft_vote.c). */
-    bool doubts_disks;
+    bool tolerates_disk_rollback;
 };
 
 enum hm_raft_role {

@@ -113,7 +113,7 @@ struct hm_raft {
     struct raft_snapshot *snapshot; /* the latest snapshot; NULL: none yet */
     uint64_t snapshot_number;       /* number of the write of `snapshot` */
     bool installing;                /* `snapshot` came from the leader and is not applied yet */
-    struct raft_snapshot *lent;     /* snapshot referenced by pending effects, or NULL */
+    struct raft_snapshot *pinned_snapshot; /* snapshot referenced by pending effects, or NULL */
     size_t wanted_entries; /* entries applied since the last snapshot or HM_RAFT_SNAPSHOT_WANTED */
     size_t wanted_bytes;
     /* Size of the proposed entries that are not applied yet; <= queue_bytes_max. */
@@ -305,7 +305,7 @@ void raft_snapshot_forget(struct hm_raft *raft);
 /* Queues an effect whose message is the engine's own snapshot. */
 void raft_snapshot_lend(struct hm_raft *raft, const struct hm_effect *effect);
 /* Releases the lent snapshot once all effects have been executed. */
-void raft_snapshot_release_lent(struct hm_raft *raft);
+void raft_snapshot_unpin(struct hm_raft *raft);
 /* Returns true if a snapshot is available for this peer. Otherwise requests one from the caller. */
 bool raft_peer_has_snapshot(struct hm_raft *raft, struct raft_peer *peer);
 /* Frees the served snapshot if no transfer uses it. */

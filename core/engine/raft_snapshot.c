@@ -51,7 +51,7 @@ struct raft_snapshot *raft_snapshot_make(const struct hm_log_snapshot *message)
 
 void raft_snapshot_forget(struct hm_raft *raft)
 {
-    if (raft->snapshot && raft->snapshot != raft->lent && !raft->installing &&
+    if (raft->snapshot && raft->snapshot != raft->pinned_snapshot && !raft->installing &&
         raft->snapshot_number <= raft->durable_number) {
         hm_bytes_free(raft->snapshot->blob);
         raft->snapshot->blob = (struct hm_bytes){0};
@@ -62,23 +62,23 @@ void raft_snapshot_lend(struct hm_raft *raft, const struct hm_effect *effect)
 {
     struct hm_effect lending = *effect;
     lending.message = raft->snapshot->blob;
-    if (raft->lent && raft->lent != raft->snapshot) {
+    if (raft->pinned_snapshot && raft->pinned_snapshot != raft->snapshot) {
         /* Only one snapshot can be referenced without copying, so copy the second. */
         hm_outbox_push(&raft->outbox, &lending, NULL);
         return;
     }
-    if (!raft->lent) {
-        raft->lent = raft->snapshot;
-        raft->lent->refs++;
+    if (!raft->pinned_snapshot) {
+        raft->pinned_snapshot = raft->snapshot;
+        raft->pinned_snapshot->refs++;
     }
     hm_outbox_lend(&raft->outbox, &lending);
 }
 
-void raft_snapshot_release_lent(struct hm_raft *raft)
+void raft_snapshot_unpin(struct hm_raft *raft)
 {
-    if (raft->lent) {
-        raft_snapshot_drop(raft->lent);
-        raft->lent = NULL;
+    if (raft->pinned_snapshot) {
+        raft_snapshot_drop(raft->pinned_snapshot);
+        raft->pinned_snapshot = NULL;
         raft_snapshot_forget(raft);
     }
 }

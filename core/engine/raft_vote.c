@@ -183,7 +183,8 @@ static void become_leader(struct hm_raft *raft)
  * log then wins among nodes that start together, even if most of their disks were rolled back. */
 static bool awaits_prevotes(const struct hm_raft *raft)
 {
-    return raft->config.doubts_disks && !raft->current && raft->now < raft->wants_all_until &&
+    return raft->config.tolerates_disk_rollback && !raft->current &&
+           raft->now < raft->wants_all_until &&
            HM_FIND(raft->voters, raft->voters_count, voter,
                    voter->voting && !(raft->granted[1] >> (voter - raft->voters) & 1));
 }
@@ -196,7 +197,7 @@ static bool awaits_prevotes(const struct hm_raft *raft)
 static uint64_t next_term(struct hm_raft *raft)
 {
     uint64_t seconds = raft_clock_read(raft, &raft->clock) / 1000;
-    if (!raft->config.doubts_disks || raft->current || hm_raft_is_sole_voter(raft)) {
+    if (!raft->config.tolerates_disk_rollback || raft->current || hm_raft_is_sole_voter(raft)) {
         return raft->term + 1;
     }
     if (seconds < CLOCK_TERM_MAX && raft->term < seconds + TERMS_AHEAD_MAX) {

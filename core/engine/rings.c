@@ -18,7 +18,7 @@ struct spot {
 /* An id and its position on a ring. */
 struct key {
     const struct hm_id *id;
-    uint64_t place;
+    uint64_t position;
 };
 
 uint64_t hm_ring_hash(const struct hm_id *id)
@@ -30,10 +30,10 @@ uint64_t hm_ring_hash(const struct hm_id *id)
  * made once for all rings. */
 uint64_t hm_ring_position(uint32_t ring, uint64_t hash)
 {
-    uint64_t place = hash + (ring + 1) * 0x9e3779b97f4a7c15u;
-    place = (place ^ place >> 30) * 0xbf58476d1ce4e5b9u;
-    place = (place ^ place >> 27) * 0x94d049bb133111ebu;
-    return place ^ place >> 31;
+    uint64_t position = hash + (ring + 1) * 0x9e3779b97f4a7c15u;
+    position = (position ^ position >> 30) * 0xbf58476d1ce4e5b9u;
+    position = (position ^ position >> 27) * 0x94d049bb133111ebu;
+    return position ^ position >> 31;
 }
 
 void hm_rings_init(struct hm_rings *rings, const struct hm_rings_config *config)
@@ -62,8 +62,8 @@ static bool is_before(const struct hm_rings *rings, uint32_t ring, uint32_t memb
                       const struct key *key)
 {
     struct key other = key_of(ring, rings->config.id_of(rings->config.context, member));
-    return other.place != key->place ? other.place < key->place
-                                     : hm_id_compare(other.id, key->id) < 0;
+    return other.position != key->position ? other.position < key->position
+                                           : hm_id_compare(other.id, key->id) < 0;
 }
 
 /* Finds the first member that is not before the key, or the end of the ring. */

@@ -156,7 +156,7 @@ static void note_incarnation(struct hm_swim *swim, struct hm_swim_member *member
     }
     bool was_gone = member->state == HM_SWIM_STATE_GONE;
     bool was_lossy = member->lossy;
-    bool was_doubted = member->state != HM_SWIM_STATE_ALIVE && !was_gone;
+    bool was_suspected = member->state != HM_SWIM_STATE_ALIVE && !was_gone;
     member->incarnation = incarnation;
     member->state = HM_SWIM_STATE_ALIVE;
     member->urgent_at = HM_NEVER;
@@ -170,7 +170,7 @@ static void note_incarnation(struct hm_swim *swim, struct hm_swim_member *member
         hm_swim_notify(swim, HM_SWIM_GONE, member);
     } else if (was_gone || was_lossy) {
         hm_swim_notify(swim, HM_SWIM_BACK, member);
-    } else if (was_doubted) {
+    } else if (was_suspected) {
         hm_swim_notify(swim, HM_SWIM_ALIVE, member);
     }
     hm_swim_plan(swim);
@@ -387,7 +387,7 @@ static void continue_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
     if (!probe->indirect && now >= direct_until) {
         if (member->state == HM_SWIM_STATE_ALIVE) {
             request_indirect_probes(swim, member);
-            hm_swim_notify(swim, HM_SWIM_DOUBT, member);
+            hm_swim_notify(swim, HM_SWIM_PROBE_FAILED, member);
         }
         if (!probe->requested) {
             probe_failed(swim, now, member);
@@ -503,10 +503,10 @@ static hm_ms give_turn(struct hm_swim *swim, hm_ms now, uint32_t nonce)
     if (swim->turn_at > now + REQUESTED_DELAY_MAX / 2 * HM_SWIM_INTERVAL_MS) {
         swim->turn_at = now; /* a burst of pings pushed the schedule too far out */
     }
-    if (nonce != swim->turn_nonce || now > swim->given_at + HM_SWIM_INTERVAL_MS) {
+    if (nonce != swim->turn_nonce || now > swim->turn_assigned_at + HM_SWIM_INTERVAL_MS) {
         swim->turn_at = hm_max(swim->turn_at, now) + HM_SWIM_INTERVAL_MS;
         swim->turn_nonce = nonce;
-        swim->given_at = now;
+        swim->turn_assigned_at = now;
     }
     return swim->turn_at - now;
 }
@@ -609,13 +609,13 @@ static enum hm_status handle_result(struct hm_swim *swim, hm_ms now,
 
 /* Refutes a suspicion of this node by sending `alive` with a higher incarnation. */
 static enum hm_status refute_suspicion(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
-                                       uint64_t doubted)
+                                       uint64_t suspected_incarnation)
 {
-    if (doubted > swim->incarnation + REFUTED_AHEAD) {
+    if (suspected_incarnation > swim->incarnation + REFUTED_AHEAD) {
         return HM_STALE; /* bogus incarnation; refuting it could overflow into the next boot */
     }
-    if (doubted >= swim->incarnation) {
-        swim->incarnation = doubted + 1;
+    if (suspected_incarnation >= swim->incarnation) {
+        swim->incarnation = suspected_incarnation + 1;
         adjust_health(swim, 1);
     }
     hm_swim_send_alive(swim, now, from);
@@ -812,7 +812,7 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
     member->since += due < earliest ? earliest - due : 0;
     if (member->state == HM_SWIM_STATE_SUSPECT && !member->requested) {
         /* Confirm the probe, because the control plane suspects unresponsive observers. */
-        hm_swim_notify(swim, HM_SWIM_DOUBT, member);
+        hm_swim_notify(swim, HM_SWIM_PROBE_FAILED, member);
     }
     member->requested = true;
     if (member->state == HM_SWIM_STATE_ALIVE && member->urgent_at > now) {

@@ -31,13 +31,13 @@ struct hm_swim_config {
 };
 
 enum hm_swim_notice {
-    HM_SWIM_DOUBT = 1, /* a direct probe failed: notify the control plane */
-    HM_SWIM_SUSPECT,   /* indirect probes also failed: notify the control plane and consumers */
-    HM_SWIM_ALIVE,     /* the member is no longer suspect or stopping */
-    HM_SWIM_STOPPING,  /* the member announced a temporary shutdown */
-    HM_SWIM_GONE,      /* report the member to the control plane as failed */
-    HM_SWIM_BACK,      /* retract the HM_SWIM_GONE report */
-    HM_SWIM_WELL,      /* the member responded to a probe that the control plane requested */
+    HM_SWIM_PROBE_FAILED = 1, /* a direct probe failed: notify the control plane */
+    HM_SWIM_SUSPECT,  /* indirect probes also failed: notify the control plane and consumers */
+    HM_SWIM_ALIVE,    /* the member is no longer suspect or stopping */
+    HM_SWIM_STOPPING, /* the member announced a temporary shutdown */
+    HM_SWIM_GONE,     /* report the member to the control plane as failed */
+    HM_SWIM_BACK,     /* retract the HM_SWIM_GONE report */
+    HM_SWIM_WELL,     /* the member responded to a probe that the control plane requested */
 };
 
 enum hm_swim_state {
@@ -116,10 +116,10 @@ struct hm_swim {
     size_t helper_count;
     struct hm_swim_indirect_probe *indirect_probes;
     size_t indirect_count;
-    hm_ms turn_at;       /* next probe time assigned to the latest observer */
-    hm_ms given_at;      /* when `turn_at` was assigned */
-    uint32_t turn_nonce; /* nonce of the ping that `turn_at` was assigned to */
-    uint32_t seen_nonce; /* nonce of the last ping received */
+    hm_ms turn_at;          /* next probe time assigned to the latest observer */
+    hm_ms turn_assigned_at; /* when `turn_at` was assigned */
+    uint32_t turn_nonce;    /* nonce of the ping that `turn_at` was assigned to */
+    uint32_t seen_nonce;    /* nonce of the last ping received */
     hm_ms seen_at;
     hm_ms stalled_until; /* until this time, acks report a local stall */
     hm_ms due;           /* next deadline; no timer above is earlier */

@@ -49,19 +49,19 @@ struct hm_control_server {
 /* Returns the index of a connection, or HM_INDEX_END. */
 static uint32_t find_connection(const struct hm_control_server *control, uint64_t number)
 {
-    return HM_INDEX_FIND(&control->by_number, number, place,
-                         control->connections[place]->number == number);
+    return HM_INDEX_FIND(&control->by_number, number, index,
+                         control->connections[index]->number == number);
 }
 
 static void drop_connection(struct connection *connection)
 {
     struct hm_control_server *control = connection->control;
-    uint32_t place = find_connection(control, connection->number);
-    HM_ASSERT(place != HM_INDEX_END);
+    uint32_t index = find_connection(control, connection->number);
+    HM_ASSERT(index != HM_INDEX_END);
     uint32_t last = (uint32_t)--control->count;
-    hm_index_remove(&control->by_number, connection->number, place);
-    control->connections[place] = control->connections[last];
-    hm_index_move(&control->by_number, control->connections[place]->number, last, place);
+    hm_index_remove(&control->by_number, connection->number, index);
+    control->connections[index] = control->connections[last];
+    hm_index_move(&control->by_number, control->connections[index]->number, last, index);
     control->dirty -= connection->dirty;
     HM_ASSERT(control->dirty <= control->count);
     if (control->count == CONTROL_CONNECTIONS_MAX - 1 && control->watch != NULL) {
@@ -233,8 +233,8 @@ static void on_again(void *user)
 
 void hm_control_reply(struct hm_control_server *control, uint64_t number, struct hm_bytes message)
 {
-    uint32_t place = find_connection(control, number);
-    struct connection *connection = place == HM_INDEX_END ? NULL : control->connections[place];
+    uint32_t index = find_connection(control, number);
+    struct connection *connection = index == HM_INDEX_END ? NULL : control->connections[index];
     if (connection == NULL || connection->doomed) {
         return;
     }

@@ -165,7 +165,7 @@ static enum hm_status allocate_file(struct hm_disk *disk, const struct hm_disk_o
     if (fd < 0) {
         return record_failure();
     }
-    hm_disk_give_file(disk->directory, fd);
+    hm_disk_inherit_owner(disk->directory, fd);
     enum hm_status status = HM_OK;
     if (op->size > 0 && fallocate(fd, 0, 0, (off_t)op->size) != 0 && errno != EOPNOTSUPP) {
         status = record_failure();
@@ -234,7 +234,7 @@ static enum hm_status replace_file(struct hm_disk *disk, const struct hm_disk_op
     }
     if (status == HM_OK) {
         /* Change the owner only after the old content, which may have been root's, is gone. */
-        hm_disk_give_file(disk->directory, fd);
+        hm_disk_inherit_owner(disk->directory, fd);
     }
     if (close(fd) != 0 && status == HM_OK) {
         status = record_failure();
@@ -312,7 +312,7 @@ static void keep_reserve(struct hm_disk *disk)
     int fd = openat(disk->directory, HM_DISK_RESERVE_FILE,
                     O_WRONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd >= 0) {
-        hm_disk_give_file(disk->directory, fd);
+        hm_disk_inherit_owner(disk->directory, fd);
         if (fallocate(fd, 0, 0, HM_DISK_RESERVE_BYTES) != 0 && errno == EOPNOTSUPP) {
             unlinkat(disk->directory, HM_DISK_RESERVE_FILE, 0);
         }

@@ -35,19 +35,20 @@ int hm_disk_open(int from, const char *path, bool follow);
 int hm_disk_open_in(int directory, const char *name, int flags);
 
 /* Returns HM_WRONG_FEATURE, with a message in `error`, if a 0.x release wrote the directory,
- * which must then not be modified. hm_disk_give and hm_disk_lock check this before any change. */
+ * which must then not be modified. hm_disk_change_owner and hm_disk_lock check this before any
+ * change. */
 HM_MUST_USE enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error);
 
 /* Creates the directory as hm_disk_make does, and changes the owner of the directory and its
  * files. Requires root. Only files that belong to the directory's owner are changed, because
  * that user may have moved other users' files there. After an error, some owners may have
  * changed. */
-HM_MUST_USE enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid,
-                                        struct hm_buf *error);
+HM_MUST_USE enum hm_status hm_disk_change_owner(const char *directory, uid_t uid, gid_t gid,
+                                                struct hm_buf *error);
 
 /* If this process is root, gives a file that it wrote to the directory's owner, as whom the node
  * may run next. Skips a file with several hard links, which may be someone else's file. */
-void hm_disk_give_file(int directory, int file);
+void hm_disk_inherit_owner(int directory, int file);
 
 /* Creates the directory as hm_disk_make does, and locks it. The lock is held until the
  * descriptor `*lock` is closed. Returns HM_BUSY if another process holds the lock, and HM_DENIED

@@ -159,7 +159,8 @@ static enum hm_status prepare_directory(const char *directory, struct hm_buf *er
     return status == HM_OK ? hm_disk_check_format(directory, error) : status;
 }
 
-enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct hm_buf *error)
+enum hm_status hm_disk_change_owner(const char *directory, uid_t uid, gid_t gid,
+                                    struct hm_buf *error)
 {
     enum hm_status status = prepare_directory(directory, error);
     if (status != HM_OK) {
@@ -169,13 +170,13 @@ enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct 
     HM_AUTO_CLOSE int path = hm_disk_open(AT_FDCWD, directory, true);
     int at = path < 0 ? -1 : hm_disk_open_in(path, ".", O_RDONLY | O_DIRECTORY);
     DIR *listing = at >= 0 ? fdopendir(at) : NULL;
-    bool given = listing != NULL && fstat(at, &own) == 0;
-    for (struct dirent *entry; given && (entry = readdir(listing)) != NULL;) {
+    bool succeeded = listing != NULL && fstat(at, &own) == 0;
+    for (struct dirent *entry; succeeded && (entry = readdir(listing)) != NULL;) {
         bool inside = strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
-        given = !inside || change_owner(at, entry->d_name, own.st_uid, uid, gid);
+        succeeded = !inside || change_owner(at, entry->d_name, own.st_uid, uid, gid);
     }
-    given = given && change_owner(at, ".", own.st_uid, uid, gid);
-    status = given ? HM_OK : explain_error(error, "change the owner of", directory, errno);
+    succeeded = succeeded && change_owner(at, ".", own.st_uid, uid, gid);
+    status = succeeded ? HM_OK : explain_error(error, "change the owner of", directory, errno);
     if (listing) {
         closedir(listing);
     } else {
@@ -184,7 +185,7 @@ enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct 
     return status;
 }
 
-void hm_disk_give_file(int directory, int file)
+void hm_disk_inherit_owner(int directory, int file)
 {
     struct stat above;
     struct stat about;
@@ -251,7 +252,7 @@ enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *err
     int size = snprintf(text, sizeof text, "%d\n", (int)getpid());
     if (ftruncate(fd, 0) == 0) {
         (void)!pwrite(fd, text, (size_t)size, 0);
-        hm_disk_give_file(at, fd);
+        hm_disk_inherit_owner(at, fd);
     }
     close(at);
     *lock = fd;

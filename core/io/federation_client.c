@@ -28,11 +28,11 @@ struct hm_cluster_request {
 
 static void free_request(struct hm_cluster_request *request)
 {
-    struct hm_cluster_request **place = &request->transport->cluster_requests;
-    while (*place != request) {
-        place = &(*place)->next;
+    struct hm_cluster_request **link = &request->transport->cluster_requests;
+    while (*link != request) {
+        link = &(*link)->next;
     }
-    *place = request->next;
+    *link = request->next;
     hm_watch_close(request->watch);
     hm_timer_close(request->timer);
     hm_close(request->fd);

@@ -17,8 +17,8 @@
 #define ID_ROUTES_MAX 4u
 
 enum route_state {
-    ROUTE_UNRESOLVED, /* `salt` is a challenge; payloads wait until the peer answers a hello */
-    ROUTE_DOUBTED,    /* the peer may have restarted, so only full frames are sent */
+    ROUTE_UNRESOLVED,  /* `salt` is a challenge; payloads wait until the peer answers a hello */
+    ROUTE_UNCONFIRMED, /* the peer may have restarted, so only full frames are sent */
     ROUTE_CONFIRMED,
 };
 
@@ -106,7 +106,7 @@ static void reset_route(const struct hm_transport *transport, struct hm_peer_rou
         }
     }
     if (newest) {
-        route->state = ROUTE_DOUBTED;
+        route->state = ROUTE_UNCONFIRMED;
         route->salt = newest->peer.salt;
     } else {
         route->state = ROUTE_UNRESOLVED;
@@ -190,7 +190,7 @@ void hm_routes_note_payload(struct hm_transport *transport, const struct hm_addr
             route->state = ROUTE_CONFIRMED;
             hm_buf_fini(&route->unconfirmed);
         } else if (route->state == ROUTE_CONFIRMED) {
-            route->state = ROUTE_DOUBTED;
+            route->state = ROUTE_UNCONFIRMED;
         }
     }
 }
@@ -222,7 +222,7 @@ void hm_routes_handle_answer(struct hm_transport *transport, const struct hm_add
         return;
     }
     route->salt = answer->session->peer.salt;
-    route->state = ROUTE_DOUBTED;
+    route->state = ROUTE_UNCONFIRMED;
     struct hm_reader unconfirmed = hm_reader_of(hm_buf_view(&route->unconfirmed));
     bool is_recent = hm_transport_now(transport) < route->unconfirmed_since + 2 * RETENTION_MS;
     while (is_recent && hm_reader_left(&unconfirmed) > 0) {

@@ -44,19 +44,19 @@ struct hm_call *hm_calls_find(const struct hm_calls *calls, uint64_t id)
 void hm_calls_take(struct hm_calls *calls, struct hm_call *call)
 {
     size_t at = find_index(calls, call->id);
-    struct hm_call **place = calls->items + calls->first + at;
-    HM_ASSERT(at < calls->count && *place == call);
+    struct hm_call **slot = calls->items + calls->first + at;
+    HM_ASSERT(at < calls->count && *slot == call);
     if (at == 0) {
         calls->first++;
     } else {
-        memmove(place, place + 1, (calls->count - at - 1) * sizeof(struct hm_call *));
+        memmove(slot, slot + 1, (calls->count - at - 1) * sizeof(struct hm_call *));
     }
     calls->count--;
     calls->first = calls->count ? calls->first : 0;
     if (at < calls->cursor) {
         calls->cursor--;
     } else if (at == calls->cursor) {
-        calls->given = false;
+        calls->is_yielded = false;
     }
 }
 
@@ -105,15 +105,15 @@ struct hm_call *hm_calls_output(struct hm_calls *calls, hm_ms now)
         calls->paused = false;
         calls->due = HM_NEVER;
     }
-    HM_ASSERT(!calls->given || calls->cursor < calls->count);
-    if (calls->given) { /* the owner has updated its timers by now */
-        calls->given = false;
+    HM_ASSERT(!calls->is_yielded || calls->cursor < calls->count);
+    if (calls->is_yielded) { /* the owner has updated its timers by now */
+        calls->is_yielded = false;
         note_due(calls, hm_calls_at(calls, calls->cursor++));
     }
     for (; calls->cursor < calls->count; calls->cursor++) {
         struct hm_call *call = hm_calls_at(calls, calls->cursor);
         if (now >= call->retry_at || now >= call->deadline) {
-            calls->given = true;
+            calls->is_yielded = true;
             return call;
         }
         note_due(calls, call);
@@ -125,12 +125,12 @@ struct hm_call *hm_calls_output(struct hm_calls *calls, hm_ms now)
 
 void hm_calls_pause(struct hm_calls *calls, hm_ms at)
 {
-    HM_ASSERT(calls->given);
+    HM_ASSERT(calls->is_yielded);
     hm_ms deadline = hm_calls_at(calls, calls->cursor)->deadline;
     at = hm_min(at, deadline);
     calls->due = hm_min(at, calls->due);
     calls->cursor = 0;
-    calls->in_round = calls->given = false;
+    calls->in_round = calls->is_yielded = false;
     calls->paused = true;
 }
 

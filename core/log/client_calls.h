@@ -42,10 +42,10 @@ struct hm_calls {
     size_t first;
     size_t count;
     hm_ms due;     /* no call is due earlier; invalid if there are no calls */
-    size_t cursor; /* position of hm_calls_output in its round; < count while `given` */
+    size_t cursor; /* position of hm_calls_output in its round; < count while `is_yielded` */
     bool in_round;
-    bool given;  /* the call at `cursor` was returned last and still exists */
-    bool paused; /* hm_calls_pause was called, and no round has begun since */
+    bool is_yielded; /* the call at `cursor` was returned last and still exists */
+    bool paused;     /* hm_calls_pause was called, and no round has begun since */
 };
 
 /* Adds a call with all other fields zeroed. The call is not attempted until hm_calls_try_at. */

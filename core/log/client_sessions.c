@@ -24,7 +24,7 @@ static void assign_slot(struct hm_client_sessions *sessions, struct hm_client_se
     session->open = session->open << 1 | 1;
     *out = (struct hm_request_id){.session = session->id,
                                   .seq = session->next_seq++,
-                                  .place = (uint32_t)(session - sessions->items) + 1};
+                                  .slot = (uint32_t)(session - sessions->items) + 1};
 }
 
 /* Finds a slot for a new session. Reuses an old session without open requests, or appends. In a
@@ -79,9 +79,9 @@ bool hm_client_sessions_assign(struct hm_client_sessions *sessions, struct hm_ra
 void hm_client_sessions_release(struct hm_client_sessions *sessions, hm_ms now,
                                 const struct hm_request_id *request, enum hm_status status)
 {
-    if (request->place) {
-        HM_ASSERT(request->place <= sessions->count);
-        struct hm_client_session *session = &sessions->items[request->place - 1];
+    if (request->slot) {
+        HM_ASSERT(request->slot <= sessions->count);
+        struct hm_client_session *session = &sessions->items[request->slot - 1];
         uint64_t back = session->next_seq - 1 - request->seq;
         /* A session keeps its slot while it has an open request. */
         HM_ASSERT(hm_id_equal(&session->id, &request->session));

@@ -15,8 +15,8 @@
 /* The session and seq of a request, which are the same for all attempts. */
 struct hm_request_id {
     struct hm_id session;
-    uint64_t seq;   /* sequence number in the session, from 1; 0: not assigned */
-    uint32_t place; /* 1-based slot of the session; 0: not from this table */
+    uint64_t seq;  /* sequence number in the session, from 1; 0: not assigned */
+    uint32_t slot; /* 1-based slot of the session; 0: not from this table */
 };
 
 struct hm_client_session {

@@ -10,8 +10,8 @@ static void drop_oldest(struct hm_retained_entries *retained)
     if (retained->packed.items) {
         retained->bytes -= hm_packed_drop_oldest(&retained->packed);
     } else {
-        retained->bytes -= retained->places[retained->location_first++].bytes;
-        retained->place_count--;
+        retained->bytes -= retained->locations[retained->location_first++].bytes;
+        retained->location_count--;
     }
 }
 
@@ -35,8 +35,8 @@ void hm_retained_limit(struct hm_retained_entries *retained, struct hm_keep keep
 
 static void move_locations(struct hm_retained_entries *retained)
 {
-    memmove(retained->places, retained->places + retained->location_first,
-            retained->place_count * sizeof *retained->places);
+    memmove(retained->locations, retained->locations + retained->location_first,
+            retained->location_count * sizeof *retained->locations);
     retained->location_first = 0;
 }
 
@@ -50,7 +50,7 @@ void hm_retained_add(struct hm_retained_entries *retained, const struct hm_log_e
     }
     retained->bytes += entry->request.size;
     if (retained->body) {
-        HM_ENQUEUE(retained->places, retained->location_first, retained->place_count) =
+        HM_ENQUEUE(retained->locations, retained->location_first, retained->location_count) =
             (struct hm_retained_in_raft){raft_index, entry->time_ms, (uint32_t)entry->request.size,
                                          hm_packed_mark(&entry->session, entry->seq)};
     } else {
@@ -65,23 +65,23 @@ void hm_retained_add(struct hm_retained_entries *retained, const struct hm_log_e
 
 size_t hm_retained_count(const struct hm_retained_entries *retained)
 {
-    return retained->packed.items + retained->place_count;
+    return retained->packed.items + retained->location_count;
 }
 
 static bool look_up(const struct hm_retained_entries *retained, uint64_t index,
-                    const struct hm_retained_in_raft *place, struct hm_log_item *out)
+                    const struct hm_retained_in_raft *location, struct hm_log_item *out)
 {
     struct hm_arena arena = {0};
     struct hm_bytes body;
     struct hm_message message;
-    bool is_found = retained->body(retained->context, place->raft_index, &body) &&
+    bool is_found = retained->body(retained->context, location->raft_index, &body) &&
                     hm_message_decode_only(body, HM_MSG_log_request, &arena, &message) == HM_OK;
     hm_arena_fini(&arena); /* the decoded fields point into `body`, not into the arena */
     if (!is_found) {
         return false;
     }
     *out = (struct hm_log_item){.index = index,
-                                .time_ms = place->time_ms,
+                                .time_ms = location->time_ms,
                                 .session = message.log_request.session,
                                 .seq = message.log_request.seq,
                                 .data = message.log_request.request};
@@ -98,7 +98,7 @@ bool hm_retained_find(const struct hm_retained_entries *retained, uint64_t index
     size_t at = (size_t)(index - oldest);
     if (at >= retained->packed.items) {
         at += retained->location_first - retained->packed.items;
-        return look_up(retained, index, &retained->places[at], out);
+        return look_up(retained, index, &retained->locations[at], out);
     }
     hm_packed_find(&retained->packed, index, out);
     return true;
@@ -110,8 +110,8 @@ uint64_t hm_retained_written(const struct hm_retained_entries *retained,
     struct hm_log_item item;
     uint64_t index = retained->last;
     uint32_t mark = hm_packed_mark(session, seq);
-    for (size_t left = retained->place_count; left > 0; left--, index--) {
-        if (retained->places[retained->location_first + left - 1].mark == mark &&
+    for (size_t left = retained->location_count; left > 0; left--, index--) {
+        if (retained->locations[retained->location_first + left - 1].mark == mark &&
             hm_retained_find(retained, index, &item) && item.seq == seq &&
             hm_id_equal(&item.session, session)) {
             return index;
@@ -123,19 +123,19 @@ uint64_t hm_retained_written(const struct hm_retained_entries *retained,
 void hm_retained_pack(struct hm_retained_entries *retained, uint64_t raft_index)
 {
     struct hm_log_item item;
-    uint64_t index = retained->last + 1 - retained->place_count;
-    while (retained->place_count &&
-           retained->places[retained->location_first].raft_index <= raft_index &&
+    uint64_t index = retained->last + 1 - retained->location_count;
+    while (retained->location_count &&
+           retained->locations[retained->location_first].raft_index <= raft_index &&
            hm_retained_find(retained, index, &item)) {
         hm_packed_add(&retained->packed, &item);
         retained->location_first++;
-        retained->place_count--;
+        retained->location_count--;
         index++;
     }
-    if (retained->location_first > retained->place_count) {
+    if (retained->location_first > retained->location_count) {
         move_locations(retained);
-        retained->places =
-            hm_shrink(retained->places, retained->place_count, sizeof *retained->places);
+        retained->locations =
+            hm_shrink(retained->locations, retained->location_count, sizeof *retained->locations);
     }
 }
 
@@ -162,6 +162,6 @@ enum hm_status hm_retained_load(struct hm_retained_entries *retained, struct hm_
 void hm_retained_entries_fini(struct hm_retained_entries *retained)
 {
     hm_packed_fini(&retained->packed);
-    hm_free(retained->places);
+    hm_free(retained->locations);
     *retained = (struct hm_retained_entries){0};
 }

@@ -29,7 +29,7 @@ struct hm_retained_in_raft {
 /* Gets the encoded log_request at a Raft index. Returns false if the entry was compacted. */
 typedef bool hm_retained_body(void *context, uint64_t raft_index, struct hm_bytes *out);
 
-/* Retained entries with contiguous ascending indexes: first `packed`, then `places`. A zeroed
+/* Retained entries with contiguous ascending indexes: first `packed`, then `locations`. A zeroed
  * struct is valid and retains nothing. */
 struct hm_retained_entries {
     struct hm_keep keep;
@@ -38,10 +38,10 @@ struct hm_retained_entries {
     void *context; /* passed to `body` */
     uint64_t last; /* index of the newest entry */
     struct hm_packed packed;
-    /* Entries held in the Raft log: `place_count` items from index `location_first`. */
-    struct hm_retained_in_raft *places;
+    /* Entries held in the Raft log: `location_count` items from index `location_first`. */
+    struct hm_retained_in_raft *locations;
     size_t location_first;
-    size_t place_count;
+    size_t location_count;
     uint64_t bytes;
 };
 

@@ -50,12 +50,12 @@ bool hm_program_directory(char out[PATH_MAX])
 
 bool hm_program_file(const char *installed, const char *built, const char *name, char out[PATH_MAX])
 {
-    const char *const places[] = {installed, built};
+    const char *const directories[] = {installed, built};
     char program[PATH_MAX];
     bool found = false;
     bool known = hm_program_directory(program);
-    for (size_t i = 0; known && !found && i < HM_COUNT(places); i++) {
-        found = snprintf(out, PATH_MAX, "%s/%s/%s", program, places[i], name) < PATH_MAX &&
+    for (size_t i = 0; known && !found && i < HM_COUNT(directories); i++) {
+        found = snprintf(out, PATH_MAX, "%s/%s/%s", program, directories[i], name) < PATH_MAX &&
                 access(out, R_OK) == 0;
     }
     return found;

@@ -37,32 +37,32 @@ struct hm_bytes names_owner(const struct names_entry *entry)
 
 /* ---- positions ---- */
 
-struct place {
+struct position {
     size_t block;
     size_t at; /* index in the block; may equal the block's count */
     struct names_entry *found;
 };
 
 /* Finds a name or its insertion point. Between two blocks, prefers the end of the first. */
-static struct place find_position(const struct names_map *map, struct hm_bytes name)
+static struct position find_position(const struct names_map *map, struct hm_bytes name)
 {
-    struct place place = {0};
+    struct position position = {0};
     size_t end = map->blocks_count;
-    while (end - place.block > 1) { /* find the last block whose first name is <= `name` */
-        size_t middle = place.block + (end - place.block) / 2;
+    while (end - position.block > 1) { /* find the last block whose first name is <= `name` */
+        size_t middle = position.block + (end - position.block) / 2;
         bool behind = hm_bytes_compare(names_name(map->blocks[middle]->names[0]), name) > 0;
-        *(behind ? &end : &place.block) = middle;
+        *(behind ? &end : &position.block) = middle;
     }
-    const struct names_block *block = map->blocks_count ? map->blocks[place.block] : NULL;
-    for (end = block ? block->count : 0; place.at < end;) {
-        size_t middle = place.at + (end - place.at) / 2;
+    const struct names_block *block = map->blocks_count ? map->blocks[position.block] : NULL;
+    for (end = block ? block->count : 0; position.at < end;) {
+        size_t middle = position.at + (end - position.at) / 2;
         int order = hm_bytes_compare(names_name(block->names[middle]), name);
         if (order == 0) {
-            return (struct place){place.block, middle, block->names[middle]};
+            return (struct position){position.block, middle, block->names[middle]};
         }
-        *(order < 0 ? &place.at : &end) = order < 0 ? middle + 1 : middle;
+        *(order < 0 ? &position.at : &end) = order < 0 ? middle + 1 : middle;
     }
-    return place;
+    return position;
 }
 
 const struct names_entry *names_map_find(const struct names_map *map, struct hm_bytes name)
@@ -94,23 +94,23 @@ static struct names_block *writable_block(struct names_map *map, size_t at)
 
 /* Makes space for an insertion. A full block is split in half, except on an append, so that
  * sorted insertions fill their blocks. */
-static struct place make_room(struct names_map *map, struct place place)
+static struct position make_room(struct names_map *map, struct position position)
 {
-    struct names_block *block = map->blocks_count ? writable_block(map, place.block) : NULL;
+    struct names_block *block = map->blocks_count ? writable_block(map, position.block) : NULL;
     if (block && block->count < BLOCK_NAMES) {
-        return place;
+        return position;
     }
     struct names_block *next = hm_alloc(1, sizeof *next);
     next->users = 1;
-    size_t left = !block ? 0 : place.at == BLOCK_NAMES ? BLOCK_NAMES : BLOCK_NAMES / 2;
+    size_t left = !block ? 0 : position.at == BLOCK_NAMES ? BLOCK_NAMES : BLOCK_NAMES / 2;
     if (block) {
         next->count = (uint16_t)(BLOCK_NAMES - left);
         memcpy(next->names, block->names + left, next->count * sizeof *next->names);
         block->count = (uint16_t)left;
     }
-    HM_INSERT(map->blocks, map->blocks_count, place.block + (block != NULL)) = next;
-    bool moved = block && place.at >= left;
-    return moved ? (struct place){place.block + 1, place.at - left, NULL} : place;
+    HM_INSERT(map->blocks, map->blocks_count, position.block + (block != NULL)) = next;
+    bool moved = block && position.at >= left;
+    return moved ? (struct position){position.block + 1, position.at - left, NULL} : position;
 }
 
 static int compare_owners(const void *a, const void *b)
@@ -146,10 +146,10 @@ const struct names_entry *names_map_add(struct names_map *map, struct hm_bytes n
     entry->time_ms = time_ms < NAMES_TIME_MAX ? time_ms : NAMES_TIME_MAX;
     entry->size = (uint8_t)name.size;
     memcpy(entry->text, name.data, name.size);
-    struct place place = make_room(map, find_position(map, name));
-    struct names_block *block = map->blocks[place.block];
-    hm_open_gap(block->names, block->count++, place.at, sizeof *block->names);
-    block->names[place.at] = entry;
+    struct position position = make_room(map, find_position(map, name));
+    struct names_block *block = map->blocks[position.block];
+    hm_open_gap(block->names, block->count++, position.at, sizeof *block->names);
+    block->names[position.at] = entry;
     map->count++;
     map->text_bytes += name.size + (entry->owner->names == 1 ? owner.size : 0);
     return entry;
@@ -167,20 +167,20 @@ static void free_removed(struct names_map *map, void *removed)
 
 bool names_map_erase(struct names_map *map, struct hm_bytes name)
 {
-    struct place place = find_position(map, name);
-    if (!place.found) {
+    struct position position = find_position(map, name);
+    if (!position.found) {
         return false;
     }
-    struct names_owner *owner = place.found->owner;
-    struct names_block *block = writable_block(map, place.block);
-    HM_REMOVE(block->names, block->count, place.at, 1);
+    struct names_owner *owner = position.found->owner;
+    struct names_block *block = writable_block(map, position.block);
+    HM_REMOVE(block->names, block->count, position.at, 1);
     if (block->count == 0) {
-        HM_REMOVE(map->blocks, map->blocks_count, place.block, 1);
+        HM_REMOVE(map->blocks, map->blocks_count, position.block, 1);
         drop_block(block);
     }
     map->count--;
     map->text_bytes -= name.size;
-    free_removed(map, place.found);
+    free_removed(map, position.found);
     if (--owner->names == 0) {
         map->text_bytes -= owner->size;
         tdelete(owner, &map->owners, compare_owners);
@@ -192,11 +192,11 @@ bool names_map_erase(struct names_map *map, struct hm_bytes name)
 void names_map_walk(const struct names_map *map, struct hm_bytes from,
                     bool (*visit)(void *context, const struct names_entry *entry), void *context)
 {
-    struct place place = find_position(map, from);
-    for (; place.block < map->blocks_count; place.block++, place.at = 0) {
-        const struct names_block *block = map->blocks[place.block];
-        for (; place.at < block->count; place.at++) {
-            if (!visit(context, block->names[place.at])) {
+    struct position position = find_position(map, from);
+    for (; position.block < map->blocks_count; position.block++, position.at = 0) {
+        const struct names_block *block = map->blocks[position.block];
+        for (; position.at < block->count; position.at++) {
+            if (!visit(context, block->names[position.at])) {
                 return;
             }
         }

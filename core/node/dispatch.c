@@ -531,7 +531,7 @@ static void dispatch_message(struct hm_node *node, const struct hm_sender *sende
     } else {
         struct hm_origin origin = {.peer = sender->peer,
                                    .requester = sender->requester,
-                                   .is_doubted = has_unverified_roles(node, sender)};
+                                   .is_unverified = has_unverified_roles(node, sender)};
         open_and_request(node, sender, &origin, message);
     }
 }

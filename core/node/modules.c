@@ -337,20 +337,20 @@ void hm_modules_add_status_field(struct hm_node *node, const char *key, const ch
     HM_LOCAL(hm_buf, value);
     char text[512];
     struct hm_status_fields *details = node->status_fields;
-    size_t place = details->count;
+    size_t index = details->count;
     if (details->count == HM_STATUS_FIELDS_MAX) {
         details->left_out++;
         /* A failure, or a field about data that exists only on this node, displaces a less
          * important field. */
-        while (place > 0 && is_important_field(details->items[place - 1].key)) {
-            place--;
+        while (index > 0 && is_important_field(details->items[index - 1].key)) {
+            index--;
         }
-        if (place == 0 || !is_important_field(hm_bytes_of_text(key))) {
+        if (index == 0 || !is_important_field(hm_bytes_of_text(key))) {
             return;
         }
-        hm_bytes_free(details->items[place - 1].key);
-        hm_bytes_free(details->items[place - 1].value);
-        details->items[place - 1] = details->items[--details->count];
+        hm_bytes_free(details->items[index - 1].key);
+        hm_bytes_free(details->items[index - 1].value);
+        details->items[index - 1] = details->items[--details->count];
     }
     if (hm_bytes_has_prefix(hm_bytes_of_text(key), hm_bytes_of_text(HM_STATUS_FIELD_FAILING))) {
         hm_text_put_finding(&value, format, arguments);

@@ -84,10 +84,10 @@ static void put_consumer(struct hm_buf *out, const struct hm_consumer *consumer)
     }
 }
 
-static void put_host_address(struct hm_buf *out, const struct hm_host_address *place)
+static void put_host_address(struct hm_buf *out, const struct hm_host_address *host_address)
 {
-    hm_buf_printf(out, " is at %s%s", HM_ADDR_TEXT(&place->addr),
-                  place->braked ? ", is offline, and is retained by the removal brake" : "");
+    hm_buf_printf(out, " is at %s%s", HM_ADDR_TEXT(&host_address->addr),
+                  host_address->braked ? ", is offline, and is retained by the removal brake" : "");
 }
 
 /* Appends a record's value: a description for known messages, otherwise the printed message, the

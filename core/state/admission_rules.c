@@ -556,7 +556,7 @@ static void list_zones(const struct hm_state *state, struct hm_arena *arena,
     answer->zones = hm_arena_alloc(arena, ZONES_MAX, sizeof *answer->zones);
     for (size_t i = range.first; i < range.end && answer->zones_count < ZONES_MAX; i++) {
         struct hm_bytes zone = view->records.items[i]->key;
-        if (!hm_view_zone_is_given_up(view, zone) && bytes + zone.size <= ZONES_BYTES) {
+        if (!hm_view_zone_is_abandoned(view, zone) && bytes + zone.size <= ZONES_BYTES) {
             answer->zones[answer->zones_count++].name = zone;
             bytes += zone.size;
         }

@@ -87,18 +87,18 @@ static bool find_change(const struct hm_view *view, const struct hm_moved *moved
                         struct hm_arena *arena, struct hm_change *out)
 {
     struct hm_name hosts = hm_name_of(HM_SCOPE_HOSTS);
-    struct hm_name places = hm_name_of(HM_SCOPE_HOST_ADDRESSES);
-    struct hm_message place = HM_MSG(host_address);
+    struct hm_name address_scope = hm_name_of(HM_SCOPE_HOST_ADDRESSES);
+    struct hm_message message = HM_MSG(host_address);
     struct hm_bytes key =
         hm_bytes_of_text(hm_id_format(&moved->id, hm_arena_alloc(arena, 1, HM_ID_TEXT_BYTES)));
-    const struct hm_record *known = hm_records_find(&view->records, &places, key);
-    *out = (struct hm_change){.scope = places, .key = key};
+    const struct hm_record *known = hm_records_find(&view->records, &address_scope, key);
+    *out = (struct hm_change){.scope = address_scope, .key = key};
     if (!hm_records_find(&view->records, &hosts, key) ||
-        !find_host_address(view, moved, &place.host_address)) {
+        !find_host_address(view, moved, &message.host_address)) {
         return known != NULL;
     }
     HM_LOCAL(hm_buf, bytes);
-    hm_message_encode(&bytes, &place);
+    hm_message_encode(&bytes, &message);
     bool differs = !known || !hm_bytes_equal(known->value, hm_buf_view(&bytes));
     if (differs) {
         uint8_t *value = hm_arena_alloc(arena, bytes.size, 1);

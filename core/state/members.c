@@ -154,9 +154,9 @@ static void drop_roles(struct hm_members *members, const struct hm_members_slot 
 /* Returns the index of `id` in `items`, or its insertion point. */
 static size_t find_index(const struct hm_members *members, const struct hm_id *id, bool *found)
 {
-    size_t place = HM_SEARCH(members->count, at, hm_id_compare(&members->items[at]->id, id) < 0);
-    *found = place < members->count && hm_id_equal(&members->items[place]->id, id);
-    return place;
+    size_t index = HM_SEARCH(members->count, at, hm_id_compare(&members->items[at]->id, id) < 0);
+    *found = index < members->count && hm_id_equal(&members->items[index]->id, id);
+    return index;
 }
 
 const struct hm_member *hm_members_find(const struct hm_members *members, const struct hm_id *id)

@@ -36,10 +36,10 @@ size_t hm_module_records_after(const struct hm_records *records, const struct hm
 }
 
 const struct hm_module_record *hm_module_record_at(const struct hm_records *records,
-                                                   const struct hm_name *scope, size_t place)
+                                                   const struct hm_name *scope, size_t index)
 {
-    bool exists = place < records->count && hm_name_equal(&records->items[place]->scope, scope);
-    return exists ? to_public_view(records->items[place]) : NULL;
+    bool exists = index < records->count && hm_name_equal(&records->items[index]->scope, scope);
+    return exists ? to_public_view(records->items[index]) : NULL;
 }
 
 uint64_t hm_module_scope_version(const struct hm_records *records, const struct hm_name *scope)

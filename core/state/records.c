@@ -19,10 +19,10 @@ static int compare_record(const struct hm_record *record, const struct hm_name *
 static size_t find_index(const struct hm_records *records, const struct hm_name *scope,
                          struct hm_bytes key, bool *found)
 {
-    size_t place =
+    size_t index =
         HM_SEARCH(records->count, at, compare_record(records->items[at], scope, key) < 0);
-    *found = place < records->count && compare_record(records->items[place], scope, key) == 0;
-    return place;
+    *found = index < records->count && compare_record(records->items[index], scope, key) == 0;
+    return index;
 }
 
 const struct hm_record *hm_records_find(const struct hm_records *records,

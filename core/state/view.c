@@ -266,7 +266,7 @@ bool hm_view_host(const struct hm_view *view, const struct hm_id *host, struct h
     return true;
 }
 
-bool hm_view_zone_is_given_up(const struct hm_view *view, struct hm_bytes zone)
+bool hm_view_zone_is_abandoned(const struct hm_view *view, struct hm_bytes zone)
 {
     /* Role dns has a record with the key "ZONE NODE" there for each zone of each of its nodes. */
     struct hm_name scope = hm_name_of(HM_SCOPE_ZONE_SERVERS);

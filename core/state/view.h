@@ -65,7 +65,7 @@ uint64_t hm_view_reserved_until(const struct hm_view *view);
 
 /* Returns true if no DNS server, not even a failed one, lists this committed zone any longer.
  * Returns false while no zone is listed at all, for example after the only DNS server has left. */
-bool hm_view_zone_is_given_up(const struct hm_view *view, struct hm_bytes zone);
+bool hm_view_zone_is_abandoned(const struct hm_view *view, struct hm_bytes zone);
 
 /* Returns true if events of this kind belong to feed `members`. */
 bool hm_view_reports_members(enum hm_message_kind kind);

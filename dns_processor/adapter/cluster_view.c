@@ -172,8 +172,8 @@ static bool is_outside(const struct hm_dns_targets *proxies, const struct hm_dns
 static bool can_be_held(const struct hm_module_ctx *ctx, const struct hm_name *role)
 {
     const struct hm_module_record *record;
-    size_t place = 0;
-    while ((record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place)) &&
+    size_t cursor = 0;
+    while ((record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &cursor)) &&
            !hm_consumer_is_live(record, role->text)) {
     }
     return record;

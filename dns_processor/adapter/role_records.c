@@ -44,8 +44,8 @@ static struct hm_dns_record_roles roles_of_zone(const struct hm_records *records
 static bool is_plain_name(struct hm_bytes name)
 {
     return name.size > 0 && name.size < HM_DNS_NAME_MAX &&
-           !HM_FIND(name.data, name.size, letter,
-                    *letter <= ' ' || *letter > '~' || *letter == '\\');
+           !HM_FIND(name.data, name.size, character,
+                    *character <= ' ' || *character > '~' || *character == '\\');
 }
 
 static bool read_record(const struct hm_module_record *record, const struct hm_name *role,
@@ -105,8 +105,8 @@ static struct hm_dns_walk walk_role(const struct hm_records *records, const stru
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_walk walk = {records, hm_scope_of_role(role->text, HM_DNS_SCOPE_SUFFIX), zone, 0};
     struct hm_bytes key = hm_dns_zone_key(&arena, zone, first);
-    walk.place = hm_module_records_after(records, &walk.scope, key);
-    walk.place -= hm_module_find_record(records, &walk.scope, key) != NULL;
+    walk.next_index = hm_module_records_after(records, &walk.scope, key);
+    walk.next_index -= hm_module_find_record(records, &walk.scope, key) != NULL;
     return walk;
 }
 
@@ -117,7 +117,7 @@ static bool peek_record(struct hm_dns_walk *walk, const struct hm_name *role,
     const struct hm_module_record *record;
     while ((record = hm_dns_walk_next(walk, NULL))) {
         if (read_record(record, role, out)) {
-            walk->place--;
+            walk->next_index--;
             return true;
         }
     }
@@ -149,7 +149,7 @@ bool hm_dns_role_walk_next(struct hm_dns_role_walk *walk, struct hm_dns_role_rec
         }
     }
     for (size_t i = 0; found && i < walk->roles.count; i++) {
-        walk->walks[i].place += hm_bytes_equal(names[i], out->name);
+        walk->walks[i].next_index += hm_bytes_equal(names[i], out->name);
     }
     return found;
 }

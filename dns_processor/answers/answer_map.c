@@ -21,7 +21,7 @@ struct hm_dns_zone {
     struct signed_image *signed_image;
     const struct hm_dnssec_signer *online;
     struct hm_dns_map *map;
-    size_t place; /* index in the map's `zones` */
+    size_t index; /* index in the map's `zones` */
     bool delegated;
     uint8_t number;     /* index in struct hm_dns_counters */
     size_t names;       /* number of names in the zone */
@@ -254,18 +254,18 @@ static size_t common_record_size(const struct hm_dns_set *set)
 
 static size_t set_table_bytes(const struct hm_dns_set *set)
 {
-    size_t places = set->count + (size_t)1;
-    return (common_record_size(set) ? 0 : places * sizeof(uint32_t)) +
-           (set->extra.size ? places * sizeof(uint32_t) : 0);
+    size_t offset_count = set->count + (size_t)1;
+    return (common_record_size(set) ? 0 : offset_count * sizeof(uint32_t)) +
+           (set->extra.size ? offset_count * sizeof(uint32_t) : 0);
 }
 
 static const uint32_t *copy_slots(uint8_t **at, const struct hm_buf *ends)
 {
-    uint32_t *places = (uint32_t *)(void *)*at;
-    places[0] = 0;
-    memcpy(places + 1, ends->data, ends->size);
+    uint32_t *offsets = (uint32_t *)(void *)*at;
+    offsets[0] = 0;
+    memcpy(offsets + 1, ends->data, ends->size);
     *at += sizeof(uint32_t) + ends->size;
-    return places;
+    return offsets;
 }
 
 static const uint8_t *copy_bytes(uint8_t **at, const void *data, size_t size)
@@ -507,7 +507,7 @@ struct hm_dns_zone *hm_dns_map_zone_of(const struct hm_dns_map *map, const struc
 
 size_t hm_dns_zone_index(const struct hm_dns_zone *zone)
 {
-    return zone->place;
+    return zone->index;
 }
 
 enum hm_status hm_dns_map_add_zone(struct hm_dns_map *map, const struct hm_dns_name *apex,
@@ -525,9 +525,9 @@ enum hm_status hm_dns_map_add_zone(struct hm_dns_map *map, const struct hm_dns_n
     zone->delegated = delegated;
     zone->map = map;
     map->zones = hm_grow(map->zones, map->zone_count, sizeof(struct hm_dns_zone *));
-    zone->place = map->zone_count++;
-    map->zones[zone->place] = zone;
-    hm_index_add(&map->zones_by_name, hm_dns_apex_hash(apex), (uint32_t)zone->place);
+    zone->index = map->zone_count++;
+    map->zones[zone->index] = zone;
+    hm_index_add(&map->zones_by_name, hm_dns_apex_hash(apex), (uint32_t)zone->index);
     enum hm_status status = hm_dns_map_put(map, zone, apex, NULL, 0);
     HM_ASSERT(status == HM_OK);
     *out = zone;

@@ -65,21 +65,21 @@ static void slots_free(struct rcu_head *head)
     hm_free(caa_container_of(head, struct hm_dns_slots, rcu));
 }
 
-/* Returns the node of a name and stores its slot in `*place`. If the name is missing, returns
+/* Returns the node of a name and stores its slot in `*slot_index`. If the name is missing, returns
  * NULL and stores an empty slot. Inlining saves 20 instructions per query. */
 static inline __attribute__((always_inline)) struct hm_dns_node *
-find_node(const struct hm_dns_slots *slots, uint64_t hash, struct hm_bytes name, size_t *place)
+find_node(const struct hm_dns_slots *slots, uint64_t hash, struct hm_bytes name, size_t *slot_index)
 {
     for (size_t i = hash & slots->mask;; i = (i + 1) & slots->mask) {
         uint64_t held = __atomic_load_n(&slots->at[i].hash, __ATOMIC_ACQUIRE);
         if (held == hash) {
             struct hm_dns_node *node = __atomic_load_n(&slots->at[i].node, __ATOMIC_ACQUIRE);
             if (hm_bytes_equal(hm_dns_node_name(node), name)) {
-                *place = i;
+                *slot_index = i;
                 return node;
             }
         } else if (held == SLOT_EMPTY) {
-            *place = i;
+            *slot_index = i;
             return NULL;
         }
     }
@@ -103,11 +103,11 @@ void hm_dns_name_table_prefetch(const struct hm_dns_name_table *table, const str
     }
 }
 
-static void fill_slot(struct hm_dns_slots *slots, size_t place, uint64_t hash,
+static void fill_slot(struct hm_dns_slots *slots, size_t slot_index, uint64_t hash,
                       struct hm_dns_node *node)
 {
-    __atomic_store_n(&slots->at[place].node, node, __ATOMIC_RELEASE);
-    __atomic_store_n(&slots->at[place].hash, hash, __ATOMIC_RELEASE);
+    __atomic_store_n(&slots->at[slot_index].node, node, __ATOMIC_RELEASE);
+    __atomic_store_n(&slots->at[slot_index].hash, hash, __ATOMIC_RELEASE);
 }
 
 /* Rehashes into a new array with a load factor of at most 1/4. */
@@ -121,11 +121,11 @@ static void rehash_table(struct hm_dns_name_table *table)
     struct hm_dns_slots *slots = slots_new(size);
     for (size_t i = 0; i <= old->mask; i++) {
         if (old->at[i].hash & SLOT_USED) {
-            size_t place = old->at[i].hash & slots->mask;
-            while (slots->at[place].hash != SLOT_EMPTY) {
-                place = (place + 1) & slots->mask;
+            size_t slot_index = old->at[i].hash & slots->mask;
+            while (slots->at[slot_index].hash != SLOT_EMPTY) {
+                slot_index = (slot_index + 1) & slots->mask;
             }
-            slots->at[place] = old->at[i];
+            slots->at[slot_index] = old->at[i];
         }
     }
     __atomic_store_n(&table->slots, slots, __ATOMIC_RELEASE);
@@ -146,9 +146,9 @@ void hm_dns_name_table_fini(struct hm_dns_name_table *table)
 struct hm_dns_node *hm_dns_name_table_find(const struct hm_dns_name_table *table,
                                            struct hm_bytes name)
 {
-    size_t place;
+    size_t slot_index;
     const struct hm_dns_slots *slots = __atomic_load_n(&table->slots, __ATOMIC_ACQUIRE);
-    return find_node(slots, hm_dns_name_hash(name), name, &place);
+    return find_node(slots, hm_dns_name_hash(name), name, &slot_index);
 }
 
 static void set_count(struct hm_dns_name_table *table, size_t count)
@@ -158,10 +158,10 @@ static void set_count(struct hm_dns_name_table *table, size_t count)
 
 struct hm_dns_node *hm_dns_name_table_put(struct hm_dns_name_table *table, struct hm_dns_node *node)
 {
-    size_t place;
+    size_t slot_index;
     uint64_t hash = hm_dns_name_hash(hm_dns_node_name(node));
-    struct hm_dns_node *old = find_node(table->slots, hash, hm_dns_node_name(node), &place);
-    fill_slot(table->slots, place, hash, node);
+    struct hm_dns_node *old = find_node(table->slots, hash, hm_dns_node_name(node), &slot_index);
+    fill_slot(table->slots, slot_index, hash, node);
     if (!old) {
         set_count(table, table->count + 1);
         if (2 * ++table->used > table->slots->mask) {
@@ -173,11 +173,11 @@ struct hm_dns_node *hm_dns_name_table_put(struct hm_dns_name_table *table, struc
 
 void hm_dns_name_table_remove(struct hm_dns_name_table *table, const struct hm_dns_node *node)
 {
-    size_t place;
+    size_t slot_index;
     struct hm_dns_node *found = find_node(table->slots, hm_dns_name_hash(hm_dns_node_name(node)),
-                                          hm_dns_node_name(node), &place);
+                                          hm_dns_node_name(node), &slot_index);
     HM_ASSERT(found == node);
-    __atomic_store_n(&table->slots->at[place].hash, SLOT_REMOVED, __ATOMIC_RELEASE);
+    __atomic_store_n(&table->slots->at[slot_index].hash, SLOT_REMOVED, __ATOMIC_RELEASE);
     set_count(table, table->count - 1);
 }
 

@@ -158,15 +158,15 @@ size_t hm_dns_prefix_zones(const struct hm_addr *addr, unsigned bits)
     return (size_t)1 << spare_bits(addr, bits);
 }
 
-/* Narrows a prefix to the prefix of its reverse zone with index `place`. */
-static void narrow_prefix(size_t place, struct hm_addr *addr, unsigned *bits)
+/* Narrows a prefix to the prefix of its reverse zone with index `index`. */
+static void narrow_prefix(size_t index, struct hm_addr *addr, unsigned *bits)
 {
     unsigned spare = spare_bits(addr, *bits);
     *bits += spare;
     size_t byte = (*bits - 1) / 8;
     unsigned shift = *bits % 8 ? 4 : 0; /* position of the last label in its byte */
     unsigned base = (unsigned)addr->ip[byte] >> shift >> spare << spare;
-    addr->ip[byte] = (uint8_t)((base + place) << shift);
+    addr->ip[byte] = (uint8_t)((base + index) << shift);
 }
 
 bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_reverse_cursor *at,

@@ -20,10 +20,10 @@ extern const struct hm_cli_command hm_dns_command_serial;
 
 /* Prints the changed zone, a description of the change (`how`) and its log index. */
 void hm_dns_command_changed(struct hm_cli *cli, const char *zone, const char *how, uint64_t index);
-/* Parses the argument at index `place` as a zone name. Writes it to `out` in lower case without
- * the trailing dot, and to `name` unless NULL. If the name is invalid, prints an error and
+/* Parses the argument at index `argument_index` as a zone name. Writes it to `out` in lower case
+ * without the trailing dot, and to `name` unless NULL. If the name is invalid, prints an error and
  * returns false; the caller should exit with EXIT_USAGE. */
-bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MAX + 1],
+bool hm_dns_command_zone(struct hm_cli *cli, size_t argument_index, char out[HM_DOMAIN_MAX + 1],
                          struct hm_dns_name *name);
 /* Sends request `number` to a DNS node for the zone in the first argument, and stores the zone
  * name in `zone`. Returns the exit code. */

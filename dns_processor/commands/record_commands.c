@@ -17,15 +17,15 @@
 
 /* ---- add and remove ---- */
 
-/* Parses the optional TYPE and DATA arguments, starting at index `place`. */
-static enum hm_status read_record(struct hm_cli *cli, const char *zone, size_t place,
+/* Parses the optional TYPE and DATA arguments, starting at index `argument_index`. */
+static enum hm_status read_record(struct hm_cli *cli, const char *zone, size_t argument_index,
                                   struct hm_dns_edit_request *request, struct hm_buf *rdata,
                                   struct hm_buf *error)
 {
-    const char *type = hm_cli_arg(cli, place);
+    const char *type = hm_cli_arg(cli, argument_index);
     const char *data;
     enum hm_status status = type ? hm_dns_text_type(type, &request->type, error) : HM_OK;
-    while (status == HM_OK && (data = hm_cli_arg(cli, ++place))) {
+    while (status == HM_OK && (data = hm_cli_arg(cli, ++argument_index))) {
         HM_LOCAL(hm_buf, one);
         status = hm_dns_text_read(zone, type, data, &one, error);
         if (request->kind == HM_DNS_EDIT_SET) {
@@ -93,8 +93,9 @@ static void warn_of_targets(struct hm_cli *cli, const char *zone, const char *na
     hm_dns_command_warn_of_forwarders(cli, zone, leaving);
 }
 
-/* Sends the request. The arguments from `place` on are TYPE and DATA. */
-static int request_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_request *request)
+/* Sends the request. The arguments from `argument_index` on are TYPE and DATA. */
+static int request_edit(struct hm_cli *cli, size_t argument_index,
+                        struct hm_dns_edit_request *request)
 {
     char zone[HM_DOMAIN_MAX + 1];
     if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
@@ -106,7 +107,7 @@ static int request_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_req
     struct hm_cli_reply answer;
     int code;
     const char *name = hm_cli_arg(cli, 1);
-    enum hm_status status = read_record(cli, zone, place, request, &rdata, &error);
+    enum hm_status status = read_record(cli, zone, argument_index, request, &rdata, &error);
     if (status != HM_OK) {
         code = hm_cli_usage_error(cli, "%.*s", HM_TEXT(error));
     } else {

@@ -229,12 +229,12 @@ static const struct hm_cli_command zones = {
 
 /* ---- forget ---- */
 
-bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MAX + 1],
+bool hm_dns_command_zone(struct hm_cli *cli, size_t argument_index, char out[HM_DOMAIN_MAX + 1],
                          struct hm_dns_name *name)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     struct hm_dns_name parsed;
-    const char *word = hm_cli_arg(cli, place);
+    const char *word = hm_cli_arg(cli, argument_index);
     name = name ? name : &parsed;
     if (hm_dns_name_parse(word, name) != HM_OK || name->size == 1 ||
         strlen(hm_dns_name_format(name, text)) > HM_DOMAIN_MAX) {

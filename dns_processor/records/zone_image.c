@@ -366,8 +366,8 @@ static struct hm_dns_image_node *put_entry(struct hm_dns_image_node *node,
 {
     if (node->offset < putting->difference) {
         struct branch *branch = writable_branch(node);
-        unsigned place = child_index(&branch->node, symbol_at(putting->key, branch->node.offset));
-        branch->child[place] = put_entry(branch->child[place], putting);
+        unsigned index = child_index(&branch->node, symbol_at(putting->key, branch->node.offset));
+        branch->child[index] = put_entry(branch->child[index], putting);
         return &branch->node;
     }
     if (putting->difference == LEAF) {
@@ -649,22 +649,22 @@ static void push_siblings(struct hm_dns_image_walk *walk, int which,
                           struct hm_dns_image_node *const *nodes, size_t count)
 {
     HM_ASSERT(walk->depth[which] < HM_DNS_IMAGE_DEPTH_MAX);
-    walk->places[which][walk->depth[which]++] = (struct hm_dns_image_span){nodes, nodes + count};
+    walk->spans[which][walk->depth[which]++] = (struct hm_dns_image_span){nodes, nodes + count};
 }
 
 /* Returns the next node to be visited; NULL: there are no more. */
 static const struct hm_dns_image_node *next_node(const struct hm_dns_image_walk *walk, int which)
 {
     size_t depth = walk->depth[which];
-    return depth ? *walk->places[which][depth - 1].at : NULL;
+    return depth ? *walk->spans[which][depth - 1].at : NULL;
 }
 
 /* Pops and returns the next node to visit. */
 static const struct hm_dns_image_node *pop_node(struct hm_dns_image_walk *walk, int which)
 {
-    struct hm_dns_image_span *place = &walk->places[which][walk->depth[which] - 1];
-    const struct hm_dns_image_node *node = *place->at++;
-    walk->depth[which] -= place->at == place->end;
+    struct hm_dns_image_span *span = &walk->spans[which][walk->depth[which] - 1];
+    const struct hm_dns_image_node *node = *span->at++;
+    walk->depth[which] -= span->at == span->end;
     return node;
 }
 

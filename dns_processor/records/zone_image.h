@@ -124,7 +124,7 @@ struct hm_dns_image_walk {
     struct hm_dns_image_span {
         struct hm_dns_image_node *const *at;
         struct hm_dns_image_node *const *end;
-    } places[2][HM_DNS_IMAGE_DEPTH_MAX];
+    } spans[2][HM_DNS_IMAGE_DEPTH_MAX];
     size_t depth[2];
     const struct hm_dns_image *images[2];
     bool hashed; /* the walk has reached the NSEC3 owner names */

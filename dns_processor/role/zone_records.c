@@ -72,7 +72,7 @@ struct hm_dns_walk hm_dns_walk(const struct hm_records *records, const char *sco
     struct hm_dns_walk walk = {records, hm_name_of(scope), zone, 0};
     struct hm_bytes before = {0};
     before = zone ? hm_dns_zone_key(&arena, zone, before) : before;
-    walk.place = hm_module_records_after(records, &walk.scope, before);
+    walk.next_index = hm_module_records_after(records, &walk.scope, before);
     return walk;
 }
 
@@ -80,14 +80,14 @@ const struct hm_module_record *hm_dns_walk_next(struct hm_dns_walk *walk, struct
 {
     struct hm_bytes key;
     const struct hm_module_record *at =
-        hm_module_record_at(walk->records, &walk->scope, walk->place);
+        hm_module_record_at(walk->records, &walk->scope, walk->next_index);
     if (!at || (walk->zone && !hm_dns_zone_tail(at->key, walk->zone, &key))) {
         return NULL;
     }
     if (tail) {
         *tail = walk->zone ? key : at->key;
     }
-    walk->place++;
+    walk->next_index++;
     return at;
 }
 
@@ -97,7 +97,7 @@ size_t hm_dns_record_count(const struct hm_records *records, const char *scope, 
     struct hm_dns_walk walk = hm_dns_walk(records, scope, zone);
     struct hm_bytes end = hm_dns_zone_key(&arena, zone ? zone : "\xff", (struct hm_bytes){0});
     ((uint8_t *)end.data)[end.size - 1]++; /* the first key after all keys with this prefix */
-    return hm_module_records_after(records, &walk.scope, end) - walk.place;
+    return hm_module_records_after(records, &walk.scope, end) - walk.next_index;
 }
 
 /* ---- writes ---- */

@@ -40,7 +40,7 @@ struct hm_dns_walk {
     const struct hm_records *records;
     struct hm_name scope;
     const char *zone;
-    size_t place; /* index of the next record */
+    size_t next_index; /* index of the next record */
 };
 struct hm_dns_walk hm_dns_walk(const struct hm_records *records, const char *scope,
                                const char *zone);

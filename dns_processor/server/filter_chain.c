@@ -84,27 +84,27 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
     struct hm_dns_filters *filters =
         hm_alloc(1, sizeof *filters + capacity * sizeof *filters->items);
     for (const struct hm_conf_node *item = list->first; item; item = item->next) {
-        struct hm_dns_placed_filter *placed = &filters->items[filters->count];
+        struct hm_dns_filter_instance *instance = &filters->items[filters->count];
         const struct hm_conf_node *settings = NULL;
-        struct hm_dns_filter_environment place = {
+        struct hm_dns_filter_environment environment = {
             .threads = threads, .node = node, .wait_for_readers = urcu_qsbr_synchronize_rcu};
-        placed->filter = find_filter(item, &placed->outside, &settings, errors);
-        if (!placed->filter) {
+        instance->filter = find_filter(item, &instance->outside, &settings, errors);
+        if (!instance->filter) {
             continue;
         }
-        make_secret(io, placed->filter->name, place.secret);
-        placed->state = hm_alloc(1, hm_max(placed->filter->state_size, 1));
-        if (placed->filter->init) {
+        make_secret(io, instance->filter->name, environment.secret);
+        instance->state = hm_alloc(1, hm_max(instance->filter->state_size, 1));
+        if (instance->filter->init) {
             struct hm_conf_errors findings = {0};
-            placed->filter->init(placed->state, settings, &place,
-                                 placed->outside ? &findings : errors);
-            hm_dns_filter_loader_report(placed->outside, &findings, errors);
+            instance->filter->init(instance->state, settings, &environment,
+                                   instance->outside ? &findings : errors);
+            hm_dns_filter_loader_report(instance->outside, &findings, errors);
         }
-        hm_wipe(place.secret, sizeof place.secret);
-        filters->ticks = filters->ticks || placed->filter->tick || placed->filter->lookup;
+        hm_wipe(environment.secret, sizeof environment.secret);
+        filters->ticks = filters->ticks || instance->filter->tick || instance->filter->lookup;
         filters->count++;
     }
-    if (HM_FIND(filters->items, filters->count, placed, placed->filter->lookup != NULL)) {
+    if (HM_FIND(filters->items, filters->count, instance, instance->filter->lookup != NULL)) {
         filters->items[filters->count++].filter = &backend_selector;
     }
     return filters;
@@ -113,12 +113,12 @@ struct hm_dns_filters *hm_dns_filters_new(const struct hm_conf_node *list, unsig
 void hm_dns_filters_free(struct hm_dns_filters *filters)
 {
     for (size_t i = 0; filters && i < filters->count; i++) {
-        struct hm_dns_placed_filter *placed = &filters->items[i];
-        if (placed->filter->fini) {
-            placed->filter->fini(placed->state);
+        struct hm_dns_filter_instance *instance = &filters->items[i];
+        if (instance->filter->fini) {
+            instance->filter->fini(instance->state);
         }
-        hm_free(placed->state);
-        hm_dns_filter_loader_free(placed->outside);
+        hm_free(instance->state);
+        hm_dns_filter_loader_free(instance->outside);
     }
     hm_free(filters);
 }
@@ -134,9 +134,9 @@ bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_
     struct hm_dns_exchange exchange = {.client = *client, .name = name};
     bool allowed = true;
     for (size_t i = 0; filters && i < filters->count && allowed; i++) {
-        const struct hm_dns_placed_filter *placed = &filters->items[i];
-        allowed = !is_acl(placed->filter) ||
-                  placed->filter->query(placed->state, &exchange) == HM_DNS_CONTINUE;
+        const struct hm_dns_filter_instance *instance = &filters->items[i];
+        allowed = !is_acl(instance->filter) ||
+                  instance->filter->query(instance->state, &exchange) == HM_DNS_CONTINUE;
     }
     return allowed;
 }
@@ -145,7 +145,7 @@ const char *hm_dns_filters_preload(struct hm_dns_filters *filters, struct hm_mod
 {
     const char *loading = NULL;
     for (size_t i = 0; filters && i < filters->count; i++) {
-        const struct hm_dns_placed_filter *item = &filters->items[i];
+        const struct hm_dns_filter_instance *item = &filters->items[i];
         if (item->outside && item->filter->tick) { /* built-in filters load no data */
             item->filter->tick(item->state, ctx);
         }
@@ -159,15 +159,15 @@ const char *hm_dns_filters_preload(struct hm_dns_filters *filters, struct hm_mod
 void hm_dns_filters_tick(struct hm_dns_filters *filters, struct hm_module_ctx *ctx)
 {
     for (size_t i = 0; filters && i < filters->count; i++) {
-        struct hm_dns_placed_filter *placed = &filters->items[i];
-        if (placed->filter->tick) {
-            placed->filter->tick(placed->state, ctx);
+        struct hm_dns_filter_instance *instance = &filters->items[i];
+        if (instance->filter->tick) {
+            instance->filter->tick(instance->state, ctx);
         }
         /* The line contains nothing from the query, so that the logger merges repetitions. */
-        const char *fault = atomic_exchange_explicit(&placed->fault, NULL, memory_order_relaxed);
+        const char *fault = atomic_exchange_explicit(&instance->fault, NULL, memory_order_relaxed);
         if (fault) {
             hm_module_log(ctx, HM_LOG_ERROR, "invalid response from DNS backend",
-                          "backend=%s rcode=SERVFAIL reason=\"%s\"", placed->filter->name, fault);
+                          "backend=%s rcode=SERVFAIL reason=\"%s\"", instance->filter->name, fault);
         }
     }
 }

@@ -9,7 +9,7 @@
 /* Schema of an item of the list, with one key for each known filter. */
 extern const struct hm_conf_schema hm_dns_filters_schema;
 
-struct hm_dns_placed_filter {
+struct hm_dns_filter_instance {
     const struct hm_dns_filter *filter;
     void *state;
     /* Settings of a third-party filter; NULL for a built-in filter. */
@@ -27,7 +27,7 @@ struct hm_dns_placed_filter {
 struct hm_dns_filters {
     bool ticks; /* at least one filter has a `tick` or `lookup` hook */
     size_t count;
-    struct hm_dns_placed_filter items[];
+    struct hm_dns_filter_instance items[];
 };
 
 /* Creates the filters of the list, and adds their errors to `errors`. `threads`: number of threads
@@ -40,10 +40,10 @@ void hm_dns_filters_free(struct hm_dns_filters *filters);
 
 /* Records why a backend's response is invalid, for the next tick. `fault` must be static text. May
  * be called in any thread; `fault` is the only field that changes while the list is in use. */
-static inline void hm_dns_filters_record_fault(const struct hm_dns_placed_filter *backend,
+static inline void hm_dns_filters_record_fault(const struct hm_dns_filter_instance *backend,
                                                const char *fault)
 {
-    atomic_store_explicit(&((struct hm_dns_placed_filter *)backend)->fault, fault,
+    atomic_store_explicit(&((struct hm_dns_filter_instance *)backend)->fault, fault,
                           memory_order_relaxed);
 }
 
@@ -53,9 +53,9 @@ static inline enum hm_dns_filter_action hm_dns_filters_query(const struct hm_dns
 {
     enum hm_dns_filter_action next = HM_DNS_CONTINUE;
     for (size_t i = 0; i < filters->count && next == HM_DNS_CONTINUE; i++) {
-        const struct hm_dns_placed_filter *placed = &filters->items[i];
-        if (placed->filter->query) {
-            next = placed->filter->query(placed->state, exchange);
+        const struct hm_dns_filter_instance *instance = &filters->items[i];
+        if (instance->filter->query) {
+            next = instance->filter->query(instance->state, exchange);
         }
     }
     return next;
@@ -66,9 +66,9 @@ static inline enum hm_dns_filter_action hm_dns_filters_answer(const struct hm_dn
                                                               struct hm_dns_exchange *exchange)
 {
     for (size_t i = 0; i < filters->count; i++) {
-        const struct hm_dns_placed_filter *placed = &filters->items[i];
-        if (placed->filter->answer) {
-            enum hm_dns_filter_action next = placed->filter->answer(placed->state, exchange);
+        const struct hm_dns_filter_instance *instance = &filters->items[i];
+        if (instance->filter->answer) {
+            enum hm_dns_filter_action next = instance->filter->answer(instance->state, exchange);
             exchange->next = next > exchange->next ? next : exchange->next;
         }
     }

@@ -22,7 +22,7 @@ struct hm_dns_filter_loader {
     struct hm_dns_filter filter;
     struct hm_conf *settings;
     /* Struct hm_conf_origin for each line of the settings: its position in the configuration. */
-    struct hm_buf places;
+    struct hm_buf origins;
     struct hm_conf_origin at;
 };
 
@@ -79,19 +79,19 @@ open_filter(const char *path, const struct hm_conf_origin *origin, struct hm_con
 }
 
 /* Writes the settings as YAML, with one value per line, so that they can be parsed with the schema
- * of the filter. `places` gets the original position of each line. */
+ * of the filter. `origins` gets the original position of each line. */
 static void put_settings(const struct hm_conf_node *table, struct hm_buf *text,
-                         struct hm_buf *places)
+                         struct hm_buf *origins)
 {
     for (const struct hm_conf_node *list = table->first; list; list = list->next) {
         hm_conf_put_value(HM_CONF_YAML, list->name, text);
         hm_buf_append_text(text, list->first ? ":\n" : ": []\n");
-        hm_buf_append(places, &list->origin, sizeof list->origin);
+        hm_buf_append(origins, &list->origin, sizeof list->origin);
         for (const struct hm_conf_node *item = list->first; item; item = item->next) {
             hm_buf_append_text(text, list->count == 1 ? "  " : "  - ");
             hm_conf_put_value(HM_CONF_YAML, item->text, text);
             hm_buf_append_text(text, "\n");
-            hm_buf_append(places, &item->origin, sizeof item->origin);
+            hm_buf_append(origins, &item->origin, sizeof item->origin);
         }
     }
 }
@@ -115,7 +115,7 @@ const struct hm_dns_filter *hm_dns_filter_loader_load(const struct hm_conf_node 
     struct hm_dns_filter_loader *outside = hm_alloc(1, sizeof *outside);
     outside->settings = hm_conf_new(filter->schema ? filter->schema : &none, HM_CONF_STRICT);
     outside->at = map->origin;
-    put_settings(hm_conf_get(map, "settings"), &text, &outside->places);
+    put_settings(hm_conf_get(map, "settings"), &text, &outside->origins);
     hm_conf_add(outside->settings, filter->name, hm_buf_view(&text), &findings);
     bool is_valid = hm_conf_finish(outside->settings, &findings) == HM_OK;
     hm_dns_filter_loader_report(outside, &findings, errors);
@@ -139,8 +139,8 @@ void hm_dns_filter_loader_report(const struct hm_dns_filter_loader *outside,
     for (size_t i = 0; i < findings->count; i++) {
         size_t line = findings->items[i].at.line;
         struct hm_conf_origin at = outside->at;
-        if (line > 0 && line <= outside->places.size / sizeof at) {
-            memcpy(&at, outside->places.data + (line - 1) * sizeof at, sizeof at);
+        if (line > 0 && line <= outside->origins.size / sizeof at) {
+            memcpy(&at, outside->origins.data + (line - 1) * sizeof at, sizeof at);
         }
         hm_conf_error(errors, &at, "%s", findings->items[i].text);
     }
@@ -151,7 +151,7 @@ void hm_dns_filter_loader_free(struct hm_dns_filter_loader *outside)
 {
     if (outside) {
         hm_conf_free(outside->settings);
-        hm_buf_fini(&outside->places);
+        hm_buf_fini(&outside->origins);
         hm_free(outside);
     }
 }

@@ -252,9 +252,9 @@ static enum hm_dns_rcode write_referral(struct hm_dns_answerer *answerer,
 
 /* ---- CNAME, DNAME, wildcards and backends ---- */
 
-/* Continues the lookup at the lower-case name `wire`. `place` is the offset of that name in the
+/* Continues the lookup at the lower-case name `wire`. `offset` is the offset of that name in the
  * response, for use in compression pointers. */
-static void move_to(struct hm_dns_query *at, const uint8_t *wire, size_t place)
+static void move_to(struct hm_dns_query *at, const uint8_t *wire, size_t offset)
 {
     size_t size = 0;
     at->label_count = 0;
@@ -263,7 +263,7 @@ static void move_to(struct hm_dns_query *at, const uint8_t *wire, size_t place)
     }
     at->name.size = (uint8_t)(size + 1);
     memcpy(at->name.wire, wire, at->name.size);
-    at->name_at = (uint16_t)place;
+    at->name_at = (uint16_t)offset;
 }
 
 /* Appends a DNAME record, if `is_new`, and the CNAME record synthesized from it (RFC 6672,
@@ -306,26 +306,26 @@ static enum hm_dns_rcode append_dname(struct hm_dns_reply *reply, const struct h
 /* The offsets of the CNAME targets in the answer, to detect loops. */
 struct chain {
     const struct hm_dns_name *question;
-    uint16_t places[HM_DNS_LINKS_MAX - 1];
+    uint16_t offsets[HM_DNS_LINKS_MAX - 1];
     unsigned count;
     const struct hm_dns_rrset *dnames[HM_DNS_LINKS_MAX]; /* DNAME of each step; NULL for a CNAME */
 };
 
-/* Continues the lookup with the target at offset `place`. Returns false if the chain is a loop,
+/* Continues the lookup with the target at offset `offset`. Returns false if the chain is a loop,
  * or longer than HM_DNS_LINKS_MAX. */
 static bool follow_cname(struct chain *chain, struct hm_dns_query *at,
-                         const struct hm_dns_reply *reply, size_t place)
+                         const struct hm_dns_reply *reply, size_t offset)
 {
-    move_to(at, reply->data + place, place);
+    move_to(at, reply->data + offset, offset);
     if (chain->count == HM_DNS_LINKS_MAX - 1 || hm_dns_name_equal(chain->question, &at->name)) {
         return false;
     }
     for (unsigned i = 0; i < chain->count; i++) {
-        if (memcmp(reply->data + chain->places[i], at->name.wire, at->name.size) == 0) {
+        if (memcmp(reply->data + chain->offsets[i], at->name.wire, at->name.size) == 0) {
             return false;
         }
     }
-    chain->places[chain->count++] = (uint16_t)place;
+    chain->offsets[chain->count++] = (uint16_t)offset;
     return true;
 }
 
@@ -414,20 +414,20 @@ static enum hm_dns_lookup_result call_backends(const struct hm_dns_map *map,
     if (above && !soa) {
         return pass;
     }
-    HM_EACH(backends->filters->items, backends->filters->count, placed) {
+    HM_EACH(backends->filters->items, backends->filters->count, instance) {
         struct hm_dns_backend_response response;
-        if (!placed->filter->lookup) {
+        if (!instance->filter->lookup) {
             continue;
         }
         hm_dns_backend_response_begin(&response, reply, at, backends->exchange, soa != NULL);
         enum hm_dns_lookup_result result = hm_dns_backend_response_end(
-            &response, at, placed->filter->lookup(placed->state, &response.lookup));
+            &response, at, instance->filter->lookup(instance->state, &response.lookup));
         if (is_pass(result)) {
             pass = result == HM_DNS_LOOKUP_PASS ? pass : result;
             continue;
         }
         if (response.fault) {
-            hm_dns_filters_record_fault(placed, response.fault);
+            hm_dns_filters_record_fault(instance, response.fault);
         }
         bool is_empty = reply->size == response.before.size && !response.is_full;
         if (result == HM_DNS_LOOKUP_ANSWER || result == HM_DNS_LOOKUP_NXDOMAIN) {
@@ -698,8 +698,8 @@ static void show_query(struct hm_dns_exchange *exchange, const struct hm_dns_ans
 }
 
 /* Appends the record that a filter has provided for its answer, if any. */
-static void append_given(struct hm_dns_reply *reply, const struct hm_dns_query *query,
-                         const struct hm_dns_exchange *exchange)
+static void append_filter_record(struct hm_dns_reply *reply, const struct hm_dns_query *query,
+                                 const struct hm_dns_exchange *exchange)
 {
     uint8_t head[12];
     if (exchange->record.size == 0 || query->question_size == 0) {
@@ -813,7 +813,7 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
     reply.limit -= options.size;
     unsigned zone = HM_DNS_ZONE_NONE;
     if (next == HM_DNS_REPLY) {
-        append_given(&reply, &query, &exchange);
+        append_filter_record(&reply, &query, &exchange);
     } else if (next == HM_DNS_CONTINUE && exchange.rcode == HM_DNS_NOERROR) {
         exchange.rcode =
             (uint16_t)look_up_filtered(answerer, NULL, &reply, &query, &exchange, &zone);

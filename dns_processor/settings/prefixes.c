@@ -77,6 +77,6 @@ void hm_dns_prefixes_fini(struct hm_dns_prefixes *prefixes)
 bool hm_dns_prefixes_have(const struct hm_dns_prefixes *prefixes, const struct hm_addr *addr)
 {
     const struct hm_dns_range *ranges = prefixes->ranges;
-    size_t place = HM_SEARCH(prefixes->count, at, compare_prefixes(&ranges[at].last, addr) < 0);
-    return place < prefixes->count && compare_prefixes(&ranges[place].first, addr) <= 0;
+    size_t index = HM_SEARCH(prefixes->count, at, compare_prefixes(&ranges[at].last, addr) < 0);
+    return index < prefixes->count && compare_prefixes(&ranges[index].first, addr) <= 0;
 }

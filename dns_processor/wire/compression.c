@@ -3,7 +3,7 @@
 #define OFFSETS_MAX 256u /* limit on remembered compression targets */
 
 /* Compression targets: the offsets of the names in the message and of all their suffixes. */
-struct places {
+struct name_offsets {
     size_t count;
     struct {
         uint16_t at;
@@ -11,11 +11,11 @@ struct places {
     } items[OFFSETS_MAX];
 };
 
-static void note_offset(struct places *places, size_t at, size_t size)
+static void note_offset(struct name_offsets *name_offsets, size_t at, size_t size)
 {
-    if (places->count < OFFSETS_MAX && at <= HM_DNS_POINTER_MAX) {
-        places->items[places->count].at = (uint16_t)at;
-        places->items[places->count++].size = (uint8_t)size;
+    if (name_offsets->count < OFFSETS_MAX && at <= HM_DNS_POINTER_MAX) {
+        name_offsets->items[name_offsets->count].at = (uint16_t)at;
+        name_offsets->items[name_offsets->count++].size = (uint8_t)size;
     }
 }
 
@@ -41,19 +41,19 @@ static bool is_at(const uint8_t *message, size_t at, const uint8_t *name)
     }
 }
 
-static bool put_name(struct hm_dns_reply *reply, struct places *places,
+static bool put_name(struct hm_dns_reply *reply, struct name_offsets *name_offsets,
                      const struct hm_dns_name *name)
 {
     for (size_t at = 0; name->wire[at]; at += 1U + name->wire[at]) {
-        for (size_t i = 0; i < places->count; i++) {
-            if (places->items[i].size == name->size - at &&
-                is_at(reply->data, places->items[i].at, name->wire + at)) {
+        for (size_t i = 0; i < name_offsets->count; i++) {
+            if (name_offsets->items[i].size == name->size - at &&
+                is_at(reply->data, name_offsets->items[i].at, name->wire + at)) {
                 uint8_t pointer[2];
-                hm_dns_put16(pointer, (uint16_t)(HM_DNS_POINTER | places->items[i].at));
+                hm_dns_put16(pointer, (uint16_t)(HM_DNS_POINTER | name_offsets->items[i].at));
                 return hm_dns_reply_put(reply, pointer, sizeof pointer);
             }
         }
-        note_offset(places, reply->size, name->size - at);
+        note_offset(name_offsets, reply->size, name->size - at);
         if (!hm_dns_reply_put(reply, name->wire + at, 1U + name->wire[at])) {
             return false;
         }
@@ -63,8 +63,8 @@ static bool put_name(struct hm_dns_reply *reply, struct places *places,
 
 /* Appends the record at offset `*at` of a message. Names in its data are compressed for types of
  * RFC 1035 only (RFC 3597, section 4). */
-static bool put_record(struct hm_dns_reply *reply, struct places *places, struct hm_bytes message,
-                       size_t *at)
+static bool put_record(struct hm_dns_reply *reply, struct name_offsets *name_offsets,
+                       struct hm_bytes message, size_t *at)
 {
     struct hm_dns_name name;
     size_t head = hm_dns_packet_name(message, *at, &name);
@@ -76,14 +76,14 @@ static bool put_record(struct hm_dns_reply *reply, struct places *places, struct
                     type == HM_DNS_MX || type == HM_DNS_SOA;
     size_t names_end = end - (type == HM_DNS_SOA ? HM_DNS_SOA_NUMBERS_SIZE : 0);
     *at = end;
-    if (data + before > end || !put_name(reply, places, &name) ||
+    if (data + before > end || !put_name(reply, name_offsets, &name) ||
         !hm_dns_reply_put(reply, message.data + head, HM_DNS_RR_FIXED + before)) {
         return false;
     }
     size_t start = reply->size - before;
     for (data += before; has_name && data < names_end;) {
         data = hm_dns_packet_name(message, data, &name);
-        if (data == 0 || data > names_end || !put_name(reply, places, &name)) {
+        if (data == 0 || data > names_end || !put_name(reply, name_offsets, &name)) {
             return false; /* no space, or malformed RDATA from a primary */
         }
     }
@@ -97,16 +97,16 @@ static bool put_record(struct hm_dns_reply *reply, struct places *places, struct
 bool hm_dns_reply_compress(struct hm_dns_reply *reply, const struct hm_dns_reply *from,
                            const struct hm_dns_query *query)
 {
-    struct places places;
-    places.count = 0;
+    struct name_offsets name_offsets;
+    name_offsets.count = 0;
     for (size_t i = 0; i < query->label_count; i++) {
-        note_offset(&places, HM_DNS_HEADER_SIZE + (size_t)query->label_at[i],
+        note_offset(&name_offsets, HM_DNS_HEADER_SIZE + (size_t)query->label_at[i],
                     (size_t)query->name.size - query->label_at[i]);
     }
     unsigned count = 0;
     size_t end = reply->size;
     for (size_t at = end; at < from->size; count++) {
-        if (!put_record(reply, &places, (struct hm_bytes){from->data, from->size}, &at)) {
+        if (!put_record(reply, &name_offsets, (struct hm_bytes){from->data, from->size}, &at)) {
             break;
         }
         end = reply->size;

@@ -21,9 +21,9 @@ enum {
 #define X(name) COUNTER_##name,
     COUNTED_TYPES(X)
 #undef X
-        PLACES
+        TYPE_COUNTER_COUNT
 };
-_Static_assert(PLACES <= HM_DNS_COUNTED_TYPES, "a place for each type");
+_Static_assert(TYPE_COUNTER_COUNT <= HM_DNS_COUNTED_TYPES, "a counter for each type");
 
 const uint8_t hm_dns_type_indexes[256] = {
 #define X(name) [HM_DNS_##name] = COUNTER_##name,
@@ -31,19 +31,19 @@ const uint8_t hm_dns_type_indexes[256] = {
 #undef X
 };
 
-const char *hm_dns_counted_type(size_t place)
+const char *hm_dns_counted_type(size_t index)
 {
-    static const uint16_t numbers[PLACES] = {
+    static const uint16_t numbers[TYPE_COUNTER_COUNT] = {
 #define X(name) [COUNTER_##name] = HM_DNS_##name,
         COUNTED_TYPES(X)
 #undef X
     };
-    return place == COUNTER_other ? "other"
-           : place < PLACES       ? hm_dns_type_find(numbers[place])->name
-                                  : NULL;
+    return index == COUNTER_other       ? "other"
+           : index < TYPE_COUNTER_COUNT ? hm_dns_type_find(numbers[index])->name
+                                        : NULL;
 }
 
-const char *hm_dns_counted_code(size_t place)
+const char *hm_dns_counted_code(size_t index)
 {
     static const char *const names[HM_DNS_COUNTED_CODES] = {
         [HM_DNS_NOERROR] = "NOERROR",   [HM_DNS_FORMERR] = "FORMERR",
@@ -54,7 +54,7 @@ const char *hm_dns_counted_code(size_t place)
         [HM_DNS_NOTZONE] = "NOTZONE",   [HM_DNS_CODE_BADVERS] = "BADVERS",
         [HM_DNS_CODE_OTHER] = "other",
     };
-    return place < HM_DNS_COUNTED_CODES ? names[place] : NULL;
+    return index < HM_DNS_COUNTED_CODES ? names[index] : NULL;
 }
 
 void hm_dns_counters_add(struct hm_dns_counters *sum, const struct hm_dns_counters *from)

@@ -46,14 +46,14 @@ static inline unsigned hm_dns_code_index(enum hm_dns_rcode rcode)
 static inline void hm_dns_count_answer(struct hm_dns_counters *counters, unsigned zone,
                                        uint16_t type, enum hm_dns_rcode rcode)
 {
-    unsigned place = type < sizeof hm_dns_type_indexes ? hm_dns_type_indexes[type] : 0;
-    hm_dns_count(&counters->answers[zone][place][hm_dns_code_index(rcode)]);
+    unsigned index = type < sizeof hm_dns_type_indexes ? hm_dns_type_indexes[type] : 0;
+    hm_dns_count(&counters->answers[zone][index][hm_dns_code_index(rcode)]);
 }
 
 /* Return the label of a counter index, such as "AAAA", "other" or "NXDOMAIN", or NULL if the
  * index is unused. */
-const char *hm_dns_counted_type(size_t place);
-const char *hm_dns_counted_code(size_t place);
+const char *hm_dns_counted_type(size_t index);
+const char *hm_dns_counted_code(size_t index);
 
 /* Adds `from` to `sum`; its thread may be writing it. */
 void hm_dns_counters_add(struct hm_dns_counters *sum, const struct hm_dns_counters *from);

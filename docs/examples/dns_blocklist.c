@@ -39,12 +39,12 @@ struct blocklist {
 };
 
 static void read_settings(void *state, const struct hm_conf_node *settings,
-                          const struct hm_dns_filter_environment *place,
+                          const struct hm_dns_filter_environment *environment,
                           struct hm_conf_errors *errors)
 {
     struct blocklist *list = state;
     const struct hm_conf_node *names = hm_conf_get(settings, "names");
-    (void)place;
+    (void)environment;
     list->address = hm_conf_address(settings, "address", 0);
     if (list->address.family == 6) {
         hm_conf_error(errors, &hm_conf_get(settings, "address")->origin,

@@ -15,11 +15,11 @@ struct whoami {
 };
 
 static void read_settings(void *state, const struct hm_conf_node *settings,
-                          const struct hm_dns_filter_environment *place,
+                          const struct hm_dns_filter_environment *environment,
                           struct hm_conf_errors *errors)
 {
     struct whoami *whoami = state;
-    (void)place, (void)errors;
+    (void)environment, (void)errors;
     whoami->name_size = hm_dns_wire_name(hm_conf_text(settings, "name"), whoami->name);
 }
 

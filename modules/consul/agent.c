@@ -105,7 +105,7 @@ static void get_one(struct hm_http_call *call, const struct hm_message *reply)
 static void set_maintenance(struct hm_http_call *call, const struct hm_message *reply)
 {
     const char *id = hm_consul_argument(call, "id");
-    enum hm_instance_change what = hm_consul_is_given(call, "enable") ? HM_DRAIN : HM_UNDRAIN;
+    enum hm_instance_change what = hm_consul_has_parameter(call, "enable") ? HM_DRAIN : HM_UNDRAIN;
     const struct hm_instance_view all = {0};
     struct hm_http_instance service;
     if (!hm_consul_query_local_services(call, reply)) {

@@ -125,7 +125,7 @@ const char *hm_consul_argument(const struct hm_http_call *call, const char *name
     return hm_conf_row(&call->route->parameters, name) ? hm_conf_text(call->values, name) : NULL;
 }
 
-bool hm_consul_is_given(const struct hm_http_call *call, const char *name)
+bool hm_consul_has_parameter(const struct hm_http_call *call, const char *name)
 {
     const char *text = hm_consul_argument(call, name);
     return text && (!*text || !strchr("fF0", *text));
@@ -152,7 +152,7 @@ static bool matches_filters(const struct hm_http_call *call, const struct hm_htt
 {
     const char *node = hm_consul_argument(call, "node");
     return has_tags(call, service->instance) &&
-           (service->instance->passing || !hm_consul_is_given(call, "passing")) &&
+           (service->instance->passing || !hm_consul_has_parameter(call, "passing")) &&
            (!node || strcasecmp(service->instance->host.text, node) == 0);
 }
 
@@ -167,7 +167,7 @@ static void get_instances(struct hm_http_call *call, const struct hm_message *re
         : strstr(call->route->path, "/health/service/") ? add_health
                                                         : hm_consul_add_checks;
     if (hm_http_query_checks(call, reply, &query,
-                             !of_catalog && !hm_consul_is_given(call, "passing"))) {
+                             !of_catalog && !hm_consul_has_parameter(call, "passing"))) {
         struct hm_http_instance_walk walk = {.reply = &reply->instances_reply};
         struct hm_http_instance service;
         json_t *list = json_array();

@@ -21,7 +21,7 @@ extern const struct hm_http_route hm_consul_keys[];
 /* Returns a parameter as text, or NULL if it is absent or the route does not define it. */
 const char *hm_consul_argument(const struct hm_http_call *call, const char *name);
 /* Returns true if a flag is present and neither "false" nor "0", as in Consul. */
-bool hm_consul_is_given(const struct hm_http_call *call, const char *name);
+bool hm_consul_has_parameter(const struct hm_http_call *call, const char *name);
 /* Formats an id in groups, as a UUID, like Consul. */
 const char *hm_consul_uuid(const struct hm_id *id, char out[HM_ID_TEXT_BYTES + 4]);
 

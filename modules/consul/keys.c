@@ -137,8 +137,8 @@ static void add_name(const struct hm_http_call *call, json_t *names, struct hm_b
 
 static void respond_keys(struct hm_http_call *call, const struct hm_consul_list *list)
 {
-    bool raw = hm_consul_is_given(call, "raw");
-    json_t *names = hm_consul_is_given(call, "keys") ? json_array() : NULL;
+    bool raw = hm_consul_has_parameter(call, "raw");
+    json_t *names = hm_consul_has_parameter(call, "keys") ? json_array() : NULL;
     struct hm_buf body = {0};
     struct hm_consul_key key;
     HM_EACH(list->records, list->records_count, record) {
@@ -353,11 +353,12 @@ static bool may_use(struct hm_http_call *call, const struct hm_id *session)
 }
 
 /* Reads a number. False: the request was refused. */
-static bool read_number(struct hm_http_call *call, const char *name, bool *is_given, uint64_t *out)
+static bool read_number(struct hm_http_call *call, const char *name, bool *is_present,
+                        uint64_t *out)
 {
     const char *text = hm_consul_argument(call, name);
     char *end = NULL;
-    *is_given = text != NULL;
+    *is_present = text != NULL;
     *out = text ? strtoull(text, &end, 10) : 0;
     if (text && (*end || end == text || *text == '-')) {
         hm_http_refuse(call, 400, "%s must be a number", name);
@@ -412,7 +413,8 @@ static void serve_key(struct hm_http_call *call, const struct hm_message *reply)
                     : strcmp(method, "DELETE") == 0 ? HM_KEYS_DELETE
                                                     : HM_KEYS_READ;
     request->key = hm_bytes_of_text(hm_conf_text(call->values, "key"));
-    request->recurse = hm_consul_is_given(call, "recurse") || hm_consul_is_given(call, "keys");
+    request->recurse =
+        hm_consul_has_parameter(call, "recurse") || hm_consul_has_parameter(call, "keys");
     request->value = (struct hm_consul_key){.value = hm_buf_view(&call->request->body)};
     if (check_limits(call, request) && read_number(call, "cas", &request->has_cas, &request->cas) &&
         read_number(call, "flags", &has_flags, &request->value.flags) && read_lock(call, request)) {

@@ -231,7 +231,7 @@ static uint16_t find_port(const struct hm_container *container,
     json_t *exposed = NULL;
     json_t *ports = NULL;
     json_t *requested = NULL; /* like `ports`, but HostPort may be missing or a range */
-    bool is_given = port;
+    bool has_explicit_port = port;
     bool has_other = false;      /* a port other than the label's is published */
     const char *protocol = NULL; /* the first protocol, which is TCP if there are several */
     (void)json_unpack(container->network, "{s:{s:s, s?o}, s:{s?o}, s:{s:o}}", "HostConfig",
@@ -242,7 +242,7 @@ static uint16_t find_port(const struct hm_container *container,
                           hm_name_is(&tag->name, HM_UDP_TAG));
     json_object_foreach(is_open ? exposed : ports, key, value) {
         uint16_t other = (uint16_t)atoi(key);
-        bool is_excluded = (is_given && other != port) || (is_udp && !strstr(key, "/udp"));
+        bool is_excluded = (has_explicit_port && other != port) || (is_udp && !strstr(key, "/udp"));
         if ((!is_open && json_array_size(value) == 0) || is_excluded) {
             has_other = has_other || json_array_size(value);
             continue;
@@ -253,9 +253,10 @@ static uint16_t find_port(const struct hm_container *container,
         }
         port = other;
         protocol = protocol ? protocol : strchr(key, '/');
-        const char *wish =
+        const char *requested_port =
             hm_json_text_at(json_array_get(json_object_get(requested, key), 0), "HostPort");
-        item->is_dynamic_port = !is_open && (atoi(wish) == 0 || strchr(wish, '-'));
+        item->is_dynamic_port =
+            !is_open && (atoi(requested_port) == 0 || strchr(requested_port, '-'));
         json_array_foreach(value, i, binding) {
             add_published(item, hm_json_text_at(binding, "HostIp"),
                           atoi(hm_json_text_at(binding, "HostPort")));

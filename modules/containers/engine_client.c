@@ -365,10 +365,10 @@ static void refresh_list(struct reader *reader)
 
 /* ---- the unit ---- */
 
-static _Noreturn int read_containers(struct hm_given *given)
+static _Noreturn int read_containers(struct hm_invocation *invocation)
 {
-    const char *engine = hm_given_option(given, 'e');
-    struct reader reader = {.client = &given->client,
+    const char *engine = hm_invocation_option(invocation, 'e');
+    struct reader reader = {.client = &invocation->client,
                             .engine = engine ? engine : hm_engine_find(),
                             .name = engine ? engine : "",
                             .events = -1,

@@ -104,7 +104,7 @@ static int close_output(struct output *output, int code)
 /* ---- the backup ---- */
 
 struct making {
-    struct hm_given *given;
+    struct hm_invocation *invocation;
     struct output output;
     struct hm_backup_writer writer;
     struct hm_buf bytes;
@@ -118,8 +118,8 @@ static int copy_piece(struct making *making)
     const struct hm_backup_piece *piece = &reply.backup_piece;
     struct hm_message query = {.kind = HM_MSG_backup_query, .backup_query = making->writer.next};
     bool begins = making->writer.bytes == 0;
-    int code =
-        hm_client_request(&making->given->client, &query, LEADER_MS, HM_MSG_backup_piece, &reply);
+    int code = hm_client_request(&making->invocation->client, &query, LEADER_MS,
+                                 HM_MSG_backup_piece, &reply);
     if (code != EXIT_OK) {
         return code;
     }
@@ -144,7 +144,7 @@ static void print_done(const struct making *making)
     const struct hm_backup_head *head = &making->writer.head;
     char cluster[17];
     snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)head->cluster);
-    if (!making->given->options.json) {
+    if (!making->invocation->options.json) {
         printf("backup of cluster %s (epoch %llu, event %llu): %u logs, %llu bytes written to %s\n",
                cluster, (unsigned long long)head->epoch, (unsigned long long)making->index,
                making->writer.log_count, (unsigned long long)making->writer.bytes,
@@ -160,7 +160,7 @@ static void print_done(const struct making *making)
 static int make_backup(struct making *making)
 {
     int code = EXIT_OK;
-    making->writer.next.local = hm_given_option(making->given, KEY_LOCAL) != NULL;
+    making->writer.next.local = hm_invocation_option(making->invocation, KEY_LOCAL) != NULL;
     while (code == EXIT_OK && !making->writer.is_complete) {
         code = copy_piece(making);
     }
@@ -171,27 +171,27 @@ static int make_backup(struct making *making)
     return code;
 }
 
-static int check_backup(const struct hm_given *given)
+static int check_backup(const struct hm_invocation *invocation)
 {
     HM_LOCAL(hm_backup_check, found);
-    int code = hm_backup_reader_load(given->words[0], false, &found);
+    int code = hm_backup_reader_load(invocation->words[0], false, &found);
     if (code == EXIT_OK) {
-        hm_backup_reader_print(&found, given->options.json);
+        hm_backup_reader_print(&found, invocation->options.json);
     }
     return code;
 }
 
-static int run_backup(struct hm_given *given)
+static int run_backup(struct hm_invocation *invocation)
 {
-    const char *file = given->words[0];
-    if (hm_given_option(given, KEY_CHECK)) {
-        return check_backup(given);
+    const char *file = invocation->words[0];
+    if (hm_invocation_option(invocation, KEY_CHECK)) {
+        return check_backup(invocation);
     }
     if (strcmp(file, "-") == 0 && isatty(STDOUT_FILENO)) {
         hm_complain("cannot write a backup to a terminal. Specify a FILE, or redirect the output");
         return EXIT_USAGE;
     }
-    struct making making = {.given = given, .output = {.file = file, .fd = -1}};
+    struct making making = {.invocation = invocation, .output = {.file = file, .fd = -1}};
     int code = make_backup(&making);
     hm_buf_fini(&making.bytes);
     hm_buf_fini(&making.output.temporary);

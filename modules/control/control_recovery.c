@@ -44,9 +44,9 @@ static void print_plan(FILE *out, const struct hm_message *plan)
     }
 }
 
-static void print_done(const struct hm_given *given, const struct hm_recover_reply *reply)
+static void print_done(const struct hm_invocation *invocation, const struct hm_recover_reply *reply)
 {
-    if (!given->options.json) {
+    if (!invocation->options.json) {
         printf("recovered: epoch %llu\n", (unsigned long long)reply->next_epoch);
         return;
     }
@@ -76,45 +76,45 @@ static int wait_for_epoch(struct hm_client *client, uint64_t epoch)
 
 /* Sends a request that only returns its plan, asks for confirmation, and sends the request again
  * with `now` set, which points into it. */
-static int confirm_and_send(struct hm_given *given, struct hm_message *request, bool *now,
+static int confirm_and_send(struct hm_invocation *invocation, struct hm_message *request, bool *now,
                             enum hm_message_kind want, struct hm_message *reply)
 {
     for (;; *now = true) {
-        int code = hm_client_answer(&given->client, request, 0, want, reply);
+        int code = hm_client_answer(&invocation->client, request, 0, want, reply);
         if (code != EXIT_OK || *now) {
             return code;
         }
-        if (!hm_given_option(given, 'y')) {
-            print_plan(given->options.json ? stderr : stdout, reply);
+        if (!hm_invocation_option(invocation, 'y')) {
+            print_plan(invocation->options.json ? stderr : stdout, reply);
         }
-        if (!hm_prompt_confirm(given)) {
+        if (!hm_prompt_confirm(invocation)) {
             return EXIT_FAILED;
         }
     }
 }
 
-static int run_recover(struct hm_given *given)
+static int run_recover(struct hm_invocation *invocation)
 {
     struct hm_message request = HM_MSG(recover);
     struct hm_message reply;
     int code =
-        confirm_and_send(given, &request, &request.recover.now, HM_MSG_recover_reply, &reply);
+        confirm_and_send(invocation, &request, &request.recover.now, HM_MSG_recover_reply, &reply);
     if (code == EXIT_OK) {
         struct hm_recover_reply done = reply.recover_reply;
-        code = wait_for_epoch(&given->client, done.next_epoch);
+        code = wait_for_epoch(&invocation->client, done.next_epoch);
         if (code == EXIT_OK) {
-            print_done(given, &done);
+            print_done(invocation, &done);
         }
     }
     return code;
 }
 
-static int confirm_and_report(struct hm_given *given, struct hm_message *request, bool *now,
-                              const char *outcome, const char *done)
+static int confirm_and_report(struct hm_invocation *invocation, struct hm_message *request,
+                              bool *now, const char *outcome, const char *done)
 {
     struct hm_message reply;
-    int code = confirm_and_send(given, request, now, HM_MSG_answer, &reply);
-    if (code == EXIT_OK && given->options.json) {
+    int code = confirm_and_send(invocation, request, now, HM_MSG_answer, &reply);
+    if (code == EXIT_OK && invocation->options.json) {
         hm_json_print(json_pack("{s:b}", outcome, true));
     } else if (code == EXIT_OK) {
         printf("%s. To check whether it is ready, run:\n"
@@ -124,17 +124,17 @@ static int confirm_and_report(struct hm_given *given, struct hm_message *request
     return code;
 }
 
-static int run_rejoin(struct hm_given *given)
+static int run_rejoin(struct hm_invocation *invocation)
 {
     struct hm_message request = HM_MSG(rejoin);
-    return confirm_and_report(given, &request, &request.rejoin.now, "rejoins",
+    return confirm_and_report(invocation, &request, &request.rejoin.now, "rejoins",
                               "the node is rejoining as a new member");
 }
 
-static int run_bootstrap(struct hm_given *given)
+static int run_bootstrap(struct hm_invocation *invocation)
 {
     struct hm_message request = HM_MSG(bootstrap_command);
-    return confirm_and_report(given, &request, &request.bootstrap_command.now, "founds",
+    return confirm_and_report(invocation, &request, &request.bootstrap_command.now, "founds",
                               "the node is bootstrapping a cluster");
 }
 

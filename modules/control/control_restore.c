@@ -288,7 +288,7 @@ static enum hm_status hand_over(const char *directory, bool made, struct hm_buf 
     struct stat about;
     hm_buf_printf(&owned, "%s%s", directory, made ? "/.." : "");
     bool gives = geteuid() == 0 && stat(hm_buf_text(&owned), &about) == 0;
-    return gives ? hm_disk_give(directory, about.st_uid, about.st_gid, error) : HM_OK;
+    return gives ? hm_disk_change_owner(directory, about.st_uid, about.st_gid, error) : HM_OK;
 }
 
 static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, size_t count)
@@ -393,17 +393,18 @@ static void print_plan(const struct restore *restore, const struct hm_backup_che
 
 /* Prints the plan and prompts for confirmation. Returns true if the restore should proceed. */
 static bool is_wanted(const struct restore *restore, const struct hm_backup_check *check,
-                      const struct hm_given *given)
+                      const struct hm_invocation *invocation)
 {
-    bool only_check = given && hm_given_option(given, KEY_CHECK);
-    if (given && (only_check || !hm_given_option(given, 'y'))) {
+    bool only_check = invocation && hm_invocation_option(invocation, KEY_CHECK);
+    if (invocation && (only_check || !hm_invocation_option(invocation, 'y'))) {
         print_plan(restore, check);
     }
-    return !given || (!only_check && hm_prompt_confirm(given));
+    return !invocation || (!only_check && hm_prompt_confirm(invocation));
 }
 
 static enum hm_status restore_all(struct restore *restore, struct hm_backup_check *check,
-                                  const struct hm_given *given, bool *done, struct hm_buf *error)
+                                  const struct hm_invocation *invocation, bool *done,
+                                  struct hm_buf *error)
 {
     const char *directory = restore->target->directory;
     bool existed = access(directory, F_OK) == 0;
@@ -411,7 +412,7 @@ static enum hm_status restore_all(struct restore *restore, struct hm_backup_chec
     if (status == HM_OK && existed) {
         status = inspect_directory(restore, &check->file.head, error);
     }
-    if (status != HM_OK || !is_wanted(restore, check, given)) {
+    if (status != HM_OK || !is_wanted(restore, check, invocation)) {
         return status;
     }
     if (!existed) {
@@ -439,19 +440,19 @@ int hm_restore_check(const struct hm_restore_target *target, const struct hm_bac
 }
 
 int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_check *check,
-                    const struct hm_given *given, struct hm_buf *notes)
+                    const struct hm_invocation *invocation, struct hm_buf *notes)
 {
     struct restore restore = {.target = target, .lock = -1, .opened = -1, .notes = notes};
     struct hm_buf error = {0};
     bool done = false;
     describe_self(&restore, check);
-    enum hm_status status = restore_all(&restore, check, given, &done, &error);
+    enum hm_status status = restore_all(&restore, check, invocation, &done, &error);
     int code = hm_status_exit_code(status);
     if (!hm_went_well(status, &error)) {
         code = EXIT_FAILED;
     } else if (!done) {
-        code = hm_given_option(given, KEY_CHECK) ? EXIT_OK : EXIT_FAILED;
-    } else if (given) {
+        code = hm_invocation_option(invocation, KEY_CHECK) ? EXIT_OK : EXIT_FAILED;
+    } else if (invocation) {
         printf("restored into %s: epoch %llu begins when node %s is started\n", target->directory,
                (unsigned long long)hm_restore_epoch(&check->file.head, restore.config.known_epoch),
                target->name.text);
@@ -486,38 +487,39 @@ static enum hm_status read_keys(const struct hm_settings *settings, const char *
 
 /* Returns the address for the restored node's record, which other nodes use until the node
  * starts and corrects it. */
-static struct hm_addr address_of(const struct hm_node_location *place)
+static struct hm_addr address_of(const struct hm_node_location *location)
 {
-    struct hm_addr addr = hm_addr_is_none(&place->advertise)
+    struct hm_addr addr = hm_addr_is_none(&location->advertise)
                               ? hm_node_paths_address(NULL, 0, NULL, 0)
-                              : place->advertise;
+                              : location->advertise;
     addr.port = addr.port ? addr.port : HM_DAEMON_PORT;
     return addr;
 }
 
 static int restore_node(const struct hm_settings *settings, struct hm_backup_check *check,
-                        const struct hm_given *given)
+                        const struct hm_invocation *invocation)
 {
-    HM_AUTO(hm_node_paths_fini) struct hm_node_location place = {0};
+    HM_AUTO(hm_node_paths_fini) struct hm_node_location location = {0};
     struct hm_buf error = {0};
-    struct hm_restore_target target = {.root = settings->root,
-                                       .roles = settings->roles,
-                                       .role_count = settings->role_count,
-                                       .other_key = hm_given_option(given, KEY_OTHER_KEY) != NULL,
-                                       .replaces = hm_given_option(given, KEY_REPLACE) != NULL};
+    struct hm_restore_target target = {
+        .root = settings->root,
+        .roles = settings->roles,
+        .role_count = settings->role_count,
+        .other_key = hm_invocation_option(invocation, KEY_OTHER_KEY) != NULL,
+        .replaces = hm_invocation_option(invocation, KEY_REPLACE) != NULL};
     int code = EXIT_FAILED;
     struct hm_key key;
     HM_LOCAL(hm_root_key, root);
-    enum hm_status status = hm_node_paths_find(settings, &place, &error);
+    enum hm_status status = hm_node_paths_find(settings, &location, &error);
     if (status == HM_OK) {
-        status = read_keys(settings, given->words[0], &key, &root, &target, &error);
+        status = read_keys(settings, invocation->words[0], &key, &root, &target, &error);
     }
     if (hm_went_well(status, &error)) {
-        target.directory = (const char *)place.data.data;
-        target.name = place.name;
-        target.addr = address_of(&place);
+        target.directory = (const char *)location.data.data;
+        target.name = location.name;
+        target.addr = address_of(&location);
         HM_LOCAL(hm_buf, notes);
-        code = hm_restore_into(&target, check, given, &notes);
+        code = hm_restore_into(&target, check, invocation, &notes);
         fputs(code == EXIT_OK ? hm_buf_text(&notes) : "", stdout);
     } else if (status == HM_BAD_CONFIG) {
         code = EXIT_USAGE;
@@ -526,21 +528,21 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
     return code;
 }
 
-static int run_restore(struct hm_given *given)
+static int run_restore(struct hm_invocation *invocation)
 {
-    const char *file = hm_given_option(given, 'c');
+    const char *file = hm_invocation_option(invocation, 'c');
     HM_LOCAL(hm_loader, loader);
     HM_LOCAL(hm_settings, settings);
     HM_LOCAL(hm_backup_check, check);
     HM_LOCAL(hm_buf, error);
-    int code = hm_backup_reader_load(given->words[0], true, &check);
+    int code = hm_backup_reader_load(invocation->words[0], true, &check);
     if (code == EXIT_OK &&
         hm_settings_read(file ? file : HM_SETUP_FILE, &loader, &settings, &error) != HM_OK) {
         fwrite(error.data, 1, error.size, stderr);
         code = EXIT_USAGE;
     }
     if (code == EXIT_OK) {
-        code = restore_node(&settings, &check, given);
+        code = restore_node(&settings, &check, invocation);
     }
     return code;
 }

@@ -39,9 +39,9 @@ bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_
 /* Checks whether the restore can proceed, without changing anything. Returns the exit code,
  * after printing the reason of a failure. */
 int hm_restore_check(const struct hm_restore_target *target, const struct hm_backup_check *check);
-/* Restores a backup whose content was verified. An interrupted restore can be repeated. `given`
- * provides --check and --yes, and enables the confirmation prompt; with NULL there is no prompt.
- * Returns the exit code, after printing the reason of a failure. On success, appends follow-up
- * steps to `notes`, to be printed after the result. */
+/* Restores a backup whose content was verified. An interrupted restore can be repeated.
+ * `invocation` provides --check and --yes, and enables the confirmation prompt; with NULL there is
+ * no prompt. Returns the exit code, after printing the reason of a failure. On success, appends
+ * follow-up steps to `notes`, to be printed after the result. */
 int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_check *check,
-                    const struct hm_given *given, struct hm_buf *notes);
+                    const struct hm_invocation *invocation, struct hm_buf *notes);

@@ -290,7 +290,8 @@ static bool update_records(struct pass *pass, const char *name, const struct hm_
 {
     struct hm_module_ctx *ctx = pass->ctx;
     struct hm_gip_addrs own = choice->own;
-    if (!choice->is_served || (!own.is_given && resolves_without_gip(ctx, name, &gip->service))) {
+    if (!choice->is_served ||
+        (!own.is_explicit && resolves_without_gip(ctx, name, &gip->service))) {
         own.count = 0;
     }
     const struct hm_gip_addrs *addrs = choice->other.count ? &choice->other : &own;

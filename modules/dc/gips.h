@@ -39,7 +39,7 @@ bool hm_gip_read(struct hm_bytes *text, struct hm_gip *out);
 struct hm_gip_addrs {
     struct hm_addr items[HM_GIP_ADDRS_MAX]; /* IPv4 first, sorted */
     size_t count;
-    bool is_given;                       /* the addresses were set by --address, or are VIPs */
+    bool is_explicit;                    /* the addresses were set by --address, or are VIPs */
     const struct hm_module_ctx *vips_of; /* not NULL if the addresses are local VIPs */
     bool needs_ipv4; /* the VIPs are IPv6-only, so add the hosts' IPv4 addresses */
     bool is_healthy;

@@ -27,9 +27,9 @@ char *hm_dc_lower(char *text)
 
 bool hm_gip_is_plain(struct hm_bytes text, const char *marks)
 {
-    return !HM_FIND(text.data, text.size, letter,
-                    !isalnum(*letter) && !memchr("-_.:", *letter, 4) &&
-                        !memchr(marks, *letter, strlen(marks)));
+    return !HM_FIND(text.data, text.size, character,
+                    !isalnum(*character) && !memchr("-_.:", *character, 4) &&
+                        !memchr(marks, *character, strlen(marks)));
 }
 
 static void add_addr(struct hm_gip_addrs *addrs, struct hm_addr addr)
@@ -101,7 +101,7 @@ static void visit_instance(void *context, const struct hm_module_instance *insta
     /* A host without the vip role cannot take over the VIP from an unhealthy holder. */
     addrs->is_healthy |=
         is_healthy && (!addrs->vips_of || hm_role_has_member(addrs->vips_of, VIP_ROLE, &host));
-    bool is_wanted = !addrs->is_given || (addrs->needs_ipv4 && instance->addr->family == 4);
+    bool is_wanted = !addrs->is_explicit || (addrs->needs_ipv4 && instance->addr->family == 4);
     if (is_wanted && (is_healthy || (addrs->has_all && instance->served))) {
         add_addr(addrs, *instance->addr);
     }
@@ -202,12 +202,12 @@ struct hm_gip_addrs hm_gip_local_addrs(const struct hm_module_ctx *ctx, const ch
         addrs.vips_of = addrs.count ? ctx : NULL;
         addrs.needs_ipv4 = !is_site && addrs.count && addrs.items[0].family == 6;
     }
-    addrs.is_given = addrs.count > 0;
+    addrs.is_explicit = addrs.count > 0;
     hm_module_instances(ctx, &gip->service, visit_instance, &addrs);
-    if (addrs.is_given == (gip->count > 0) && is_site && find_nginx(ctx, name, &nginx)) {
+    if (addrs.is_explicit == (gip->count > 0) && is_site && find_nginx(ctx, name, &nginx)) {
         nginx.is_healthy &= addrs.is_healthy;
         addrs.is_healthy = nginx.is_healthy;
-        addrs = addrs.is_given || nginx.count == 0 ? addrs : nginx;
+        addrs = addrs.is_explicit || nginx.count == 0 ? addrs : nginx;
     }
     return addrs;
 }

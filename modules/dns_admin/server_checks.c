@@ -280,8 +280,8 @@ static bool fix_with_quoted_commands(struct hm_doctor *doctor, const char *sente
     const char *from = strchr(sentence, '`');
     for (const char *to; from && (to = strchr(from + 1, '`')); from = strchr(to + 1, '`')) {
         if (strncmp(from, "`hivemind ", 10) == 0 &&
-            !HM_FIND(from + 1, (size_t)(to - from - 1), letter,
-                     !isalnum((uint8_t)*letter) && !strchr(" ._-", *letter))) {
+            !HM_FIND(from + 1, (size_t)(to - from - 1), character,
+                     !isalnum((uint8_t)*character) && !strchr(" ._-", *character))) {
             hm_doctor_fix_composed(doctor, "%.*s", (int)(to - from - 1), from + 1);
             found = true;
         }
@@ -304,7 +304,7 @@ static void check_transfer(struct hm_doctor *doctor, const json_t *entry)
         hm_doctor_fix_on(doctor, on, "hivemind doctor");
         return;
     }
-    if (!*problem || strcmp(node, doctor->place.name.text) != 0) {
+    if (!*problem || strcmp(node, doctor->location.name.text) != 0) {
         return; /* doctor reports this when it runs on that node */
     }
     hm_doctor_problem(doctor, "zone %s%s%s: %s", hm_json_text_at(entry, "zone"),

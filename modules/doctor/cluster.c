@@ -36,7 +36,7 @@ static bool is_member(struct hm_doctor *doctor)
 static void append_quarantine_command(struct hm_doctor *doctor, const char *name, bool is_copy,
                                       struct hm_buf *out)
 {
-    const char *data = (const char *)doctor->place.data.data;
+    const char *data = (const char *)doctor->location.data.data;
     const char *slash = strrchr(data, '/');
     char path[PATH_MAX];
     hm_buf_printf(out, HM_QUARANTINE, doctor->data_word, doctor->data_word, doctor->data_word);
@@ -59,7 +59,7 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
     const struct hm_conf_node *line = hm_conf_get(doctor->settings.root, "name");
     char name[HM_NAME_MAX + 8];
     HM_LOCAL(hm_buf, quarantine);
-    snprintf(name, sizeof name, "%.50s-2", doctor->place.name.text);
+    snprintf(name, sizeof name, "%.50s-2", doctor->location.name.text);
     if (is_copy) {
         hm_doctor_fix(doctor, "# Run this only if this machine is the clone. If it is the "
                               "original, stop the clone instead.");
@@ -162,7 +162,7 @@ static void fix_token_file(struct hm_doctor *doctor, const char *path)
     hm_doctor_fix(doctor,
                   "head -n 1 | install -m 600 -o %s /dev/stdin %s  # paste a token; get one with "
                   "`hivemind token create --name %s` on a control node",
-                  doctor->user, hm_buf_text(&redacted_path), doctor->place.name.text);
+                  doctor->user, hm_buf_text(&redacted_path), doctor->location.name.text);
     hm_buf_printf(&key_removal, "rm -f %s/" HM_NODE_KEY_FILE, doctor->data_word);
     bool is_revoked = hm_doctor_status_field(doctor, "joining.revoked");
     hm_doctor_fix_restart_with(doctor, is_revoked ? hm_buf_text(&key_removal) : NULL);

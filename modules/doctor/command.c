@@ -269,12 +269,12 @@ static int examine_node(struct hm_doctor *doctor)
     return doctor->problems.count ? EXIT_FAILED : EXIT_OK;
 }
 
-static int run_doctor(struct hm_given *given)
+static int run_doctor(struct hm_invocation *invocation)
 {
-    struct hm_doctor doctor = {.options = &given->options};
-    const char *resolver = hm_given_option(given, KEY_RESOLVER);
+    struct hm_doctor doctor = {.options = &invocation->options};
+    const char *resolver = hm_invocation_option(invocation, KEY_RESOLVER);
     int code = EXIT_USAGE;
-    if (hm_given_option(given, KEY_MANUAL)) {
+    if (hm_invocation_option(invocation, KEY_MANUAL)) {
         return hm_topic_print(hm_topic_find("doctor-checks"));
     }
     if (resolver && !hm_addr_parse(resolver, HM_DNS_PORT, &doctor.resolver)) {
@@ -283,7 +283,7 @@ static int run_doctor(struct hm_given *given)
                     resolver);
         return code;
     }
-    if (hm_doctor_inspect(&doctor, hm_given_option(given, 'c'))) {
+    if (hm_doctor_inspect(&doctor, hm_invocation_option(invocation, 'c'))) {
         code = examine_node(&doctor);
     }
     hm_doctor_fini(&doctor);

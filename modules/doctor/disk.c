@@ -23,7 +23,7 @@ static bool find_path(const struct hm_doctor *doctor, char out[PATH_MAX])
     if (!doctor->has_settings) {
         return false;
     }
-    snprintf(out, PATH_MAX, "%s", (const char *)doctor->place.data.data);
+    snprintf(out, PATH_MAX, "%s", (const char *)doctor->location.data.data);
     while (stat(out, &about) != 0) {
         char *slash = strrchr(out, '/');
         if (!slash || slash == out) {
@@ -177,7 +177,7 @@ void hm_check_disk_latency(struct hm_doctor *doctor)
             doctor,
             "the disk that holds %s is slow: the median sync takes %llu ms, and every "
             "commit waits for a sync",
-            (const char *)doctor->place.data.data, (unsigned long long)median / 1000);
+            (const char *)doctor->location.data.data, (unsigned long long)median / 1000);
         hm_doctor_fix(doctor, "grep -H ^write_bytes /proc/[0-9]*/io | sort -t: -nk3 | tail -n 5  # "
                               "lists the processes that write the most");
     }

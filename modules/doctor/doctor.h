@@ -74,7 +74,7 @@ struct hm_doctor {
     bool has_settings;     /* the configuration is valid */
     struct hm_loader loader;
     struct hm_settings settings;
-    struct hm_node_location place;
+    struct hm_node_location location;
     struct hm_buf errors; /* errors in the configuration, one per line */
 
     bool systemd;             /* this machine runs systemd */

@@ -39,14 +39,14 @@ static void report_config_error(struct hm_doctor *doctor, const char *line)
     struct hm_conf_origin at = {.file = file};
     const char *meant = strstr(line, MEANT);
     const char *chmod_advice = strstr(line, RUN_CHMOD);
-    bool placed = sscanf(line, "%4095[^:]:%u:%u:", file, &at.line, &at.column) == 3;
+    bool has_position = sscanf(line, "%4095[^:]:%u:%u:", file, &at.line, &at.column) == 3;
     hm_doctor_problem(doctor, "%s", line);
-    if (placed && meant && copy_quoted(strchr(line, '\''), old, sizeof old) &&
+    if (has_position && meant && copy_quoted(strchr(line, '\''), old, sizeof old) &&
         copy_quoted(meant + strlen(MEANT) - 1, new, sizeof new)) {
         hm_doctor_fix_line(doctor, &at, old, new);
     } else if (chmod_advice) {
         hm_doctor_fix(doctor, "chmod 0600 %s", chmod_advice + strlen(RUN_CHMOD));
-    } else if (placed) {
+    } else if (has_position) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", at.line, file);
     } else if (access(doctor->file, F_OK) != 0) {
         hm_doctor_fix_no_node(doctor);
@@ -256,7 +256,7 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
 
 void hm_check_data_directory(struct hm_doctor *doctor)
 {
-    const char *path = (const char *)doctor->place.data.data;
+    const char *path = (const char *)doctor->location.data.data;
     char name[NAME_MAX + 1];
     struct stat about;
     if (!doctor->has_settings || (stat(path, &about) != 0 && errno != EACCES)) {

@@ -96,7 +96,7 @@ bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
 {
     bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
     if (has_two_nodes) {
-        const char *name = doctor->place.name.text;
+        const char *name = doctor->location.name.text;
         hm_doctor_fix(doctor,
                       "# Get a token with `hivemind token create --like %s`, and run this on the "
                       "clone (which may be the other machine). The clone starts without services:",

@@ -41,7 +41,7 @@ static void check_tunnel(struct hm_doctor *doctor)
 
 void hm_check_address(struct hm_doctor *doctor)
 {
-    const struct hm_addr *configured = &doctor->place.advertise;
+    const struct hm_addr *configured = &doctor->location.advertise;
     if (doctor->has_settings && hm_addr_is_none(configured)) {
         check_tunnel(doctor);
     }

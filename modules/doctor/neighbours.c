@@ -128,7 +128,7 @@ void hm_doctor_try_neighbours(struct hm_doctor *doctor)
     }
     for (uint32_t i = 0; doctor->has_control && i < doctor->control.nodes_count; i++) {
         const struct hm_control_node *node = &doctor->control.nodes[i];
-        bool is_self = hm_name_equal(&node->name, &doctor->place.name); /* may have moved */
+        bool is_self = hm_name_equal(&node->name, &doctor->location.name); /* may have moved */
         struct hm_neighbour *neighbour = is_self ? NULL : add_neighbour(doctor, &node->addr);
         if (neighbour) {
             neighbour->name = node->name;

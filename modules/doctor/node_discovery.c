@@ -62,7 +62,7 @@ static bool has_user_of_node(const struct hm_doctor *doctor, int pid)
         return true; /* no file is checked in this case */
     }
     const char *const paths[] = {hm_conf_text(doctor->settings.root, "key_file"),
-                                 (const char *)doctor->place.data.data, HM_CONTROL_DIRECTORY};
+                                 (const char *)doctor->location.data.data, HM_CONTROL_DIRECTORY};
     return find_uid_of(pid, &uid) &&
            (uid == 0 || HM_FIND(paths, HM_COUNT(paths), path,
                                 *path && stat(*path, &about) == 0 && about.st_uid == uid));
@@ -273,8 +273,8 @@ struct hm_addr hm_doctor_address(struct hm_doctor *doctor)
 {
     struct hm_addr addr = {.port = HM_DAEMON_PORT};
     const char *reported = hm_doctor_status_field(doctor, "addr");
-    if (doctor->has_settings && !hm_addr_is_none(&doctor->place.advertise)) {
-        addr = doctor->place.advertise;
+    if (doctor->has_settings && !hm_addr_is_none(&doctor->location.advertise)) {
+        addr = doctor->location.advertise;
     }
     if (reported && hm_addr_parse(reported, HM_DAEMON_PORT, &addr)) {
         return addr;
@@ -400,7 +400,7 @@ bool hm_doctor_inspect(struct hm_doctor *doctor, const char *file)
                                                 &doctor->errors) == HM_OK;
     }
     if (doctor->has_settings &&
-        hm_node_paths_find(&doctor->settings, &doctor->place, &doctor->errors) != HM_OK) {
+        hm_node_paths_find(&doctor->settings, &doctor->location, &doctor->errors) != HM_OK) {
         hm_settings_fini(&doctor->settings);
         doctor->has_settings = false;
     }
@@ -410,14 +410,15 @@ bool hm_doctor_inspect(struct hm_doctor *doctor, const char *file)
         if (own) {
             hm_node_paths_find_control(doctor->file, &control);
         }
-        (void)connect_at(doctor, (const char *)(own ? control.data : doctor->place.control.data));
+        (void)connect_at(doctor,
+                         (const char *)(own ? control.data : doctor->location.control.data));
     }
     if (!doctor->answers && *doctor->file) {
         doctor->pid = find_pid_by_file(doctor);
     }
     doctor->file_word = hm_doctor_word(doctor, doctor->file);
-    doctor->data_word =
-        hm_doctor_word(doctor, doctor->has_settings ? (const char *)doctor->place.data.data : "");
+    doctor->data_word = hm_doctor_word(
+        doctor, doctor->has_settings ? (const char *)doctor->location.data.data : "");
     find_unit(doctor);
     find_user(doctor);
     if (doctor->answers) {
@@ -435,7 +436,7 @@ void hm_doctor_fini(struct hm_doctor *doctor)
         hm_control_close(&doctor->client);
     }
     hm_arena_fini(&doctor->arena);
-    hm_node_paths_fini(&doctor->place);
+    hm_node_paths_fini(&doctor->location);
     hm_settings_fini(&doctor->settings);
     hm_loader_fini(&doctor->loader);
     hm_buf_fini(&doctor->errors);

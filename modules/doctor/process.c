@@ -135,7 +135,7 @@ static bool needs_restart(const struct hm_doctor *doctor)
     char path[PATH_MAX];
     HM_LOCAL(hm_buf, keys);
     return realpath(doctor->file, path) &&
-           hm_query_restarts((const char *)doctor->place.control.data, path, &keys) == HM_OK &&
+           hm_query_restarts((const char *)doctor->location.control.data, path, &keys) == HM_OK &&
            keys.size > 0;
 }
 

@@ -54,7 +54,7 @@ static void explain_holder(const struct hm_host_service *own, const char *instea
     const char *container = hm_host_container(own);
     hm_buf_printf(why, "service '%s' on port %u is %s %s; %s", own->service.name.text,
                   own->service.port, container ? "managed by" : "declared in",
-                  container ? container : own->place,
+                  container ? container : own->config_origin,
                   container ? "stop the container, or change its label" : instead);
 }
 
@@ -91,8 +91,8 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     *status = check_address(host, own, is_owners, why);
     if (*status != HM_OK) {
         ; /* `why` has the reason */
-    } else if (before &&
-               (before->place || (holder && !(container && strcmp(holder, container) == 0)))) {
+    } else if (before && (before->config_origin ||
+                          (holder && !(container && strcmp(holder, container) == 0)))) {
         explain_holder(before, "edit that file and reload", why);
         *status = HM_EXISTS;
 
@@ -153,11 +153,11 @@ static enum hm_status handle_announce(struct hm_host *host, const struct hm_host
     enum hm_status status;
     const struct hm_host_service *before =
         hm_host_services_find(&host->settings.services, &service);
-    if (before && !before->place) {
+    if (before && !before->config_origin) {
         const struct hm_announce previous = announcement_of(before);
         hm_dropped_settings_describe(&previous, requested, &dropped);
     }
-    if (!before || !before->place || !is_declared(&before->service, requested)) {
+    if (!before || !before->config_origin || !is_declared(&before->service, requested)) {
         struct hm_host_service *own =
             hm_host_announce(host, &service, request->is_owners, &status, &why);
         if (!own) {
@@ -232,7 +232,7 @@ static enum hm_status set_tags(struct hm_host *host, const struct hm_host_reques
  * since startup, or it has a custom address whose port cannot be checked. */
 static bool is_fixed(const struct hm_host_service *own)
 {
-    return own->place ||
+    return own->config_origin ||
            (hm_host_container(own) && hm_addr_is_none(&own->address) &&
             !hm_check_is_closed(own->check) && hm_check_health(own->check) != HM_HEALTH_UNKNOWN);
 }

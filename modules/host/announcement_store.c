@@ -20,7 +20,7 @@ void hm_host_keep(struct hm_host *host)
     saved->services = hm_alloc(services->count + 1, sizeof *saved->services);
     for (size_t i = 0; i < services->count; i++) {
         const struct hm_host_service *own = services->items[i];
-        if (!own->place && own->expires == HM_NEVER) {
+        if (!own->config_origin && own->expires == HM_NEVER) {
             saved->services[saved->services_count] = own->service;
             saved->services[saved->services_count++].draining = false;
         }
@@ -35,7 +35,8 @@ bool hm_host_continue(struct hm_host *host, struct hm_host_service *own)
     const struct hm_host_service *same = hm_host_services_find(services, &own->service);
     HM_LOCAL(hm_buf, why);
     if (same) {
-        hm_buf_printf(&why, "already registered by %s", same->place ? same->place : "a command");
+        hm_buf_printf(&why, "already registered by %s",
+                      same->config_origin ? same->config_origin : "a command");
     } else if (hm_service_is_valid(&own->service, &why) &&
                hm_host_services_have_room(services, &own->service, &why)) {
         const char *renamed = hm_tags_renamed_error(own->service.tags, own->service.tags_count);

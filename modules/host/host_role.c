@@ -190,7 +190,7 @@ static void carry_announcements(struct hm_host *host, struct hm_host_services *b
 {
     for (size_t i = 0; i < before->count;) {
         struct hm_host_service *own = before->items[i];
-        if (own->place) {
+        if (own->config_origin) {
             i++;
         } else {
             struct hm_host_service was = *own;
@@ -386,8 +386,8 @@ static void report_status(struct hm_module_ctx *ctx)
         {"awaiting first check", is_waiting},
     };
     struct hm_host *host = hm_module_state(ctx);
-    size_t announced =
-        HM_SUM(host->settings.services.items, host->settings.services.count, one, !(*one)->place);
+    size_t announced = HM_SUM(host->settings.services.items, host->settings.services.count, one,
+                              !(*one)->config_origin);
     hm_module_status_field(ctx, "services", "%zu (%zu registered at runtime)",
                            host->settings.services.count, announced);
     for (size_t i = 0; i < HM_COUNT(lists); i++) {

@@ -57,12 +57,12 @@ static bool is_of_services(const struct hm_settings *settings, const struct hm_a
 /* Collects the command's output until it exits or the node cancels the check. */
 static void collect_output(pid_t pid, int output, int connection)
 {
-    enum { ENDED, OUTPUT, GIVEN_UP };
+    enum { ENDED, OUTPUT, ABANDONED };
     struct hm_check_end end = {0};
     size_t size = 0;
     struct pollfd wait[] = {
         {pidfd_open(pid, 0), POLLIN, 0}, {output, POLLIN, 0}, {connection, POLLIN, 0}};
-    while (poll(wait, 3, -1) > 0 && !wait[GIVEN_UP].revents) {
+    while (poll(wait, 3, -1) > 0 && !wait[ABANDONED].revents) {
         /* Once the command has exited, all its output is in the pipe. */
         bool ended = wait[ENDED].revents;
         char piece[4096];
@@ -109,9 +109,9 @@ static void serve_command(const struct hm_settings *settings, int connection)
 
 /* ---- the unit ---- */
 
-static int run_checks(struct hm_given *given)
+static int run_checks(struct hm_invocation *invocation)
 {
-    const char *file = hm_given_option(given, 'c');
+    const char *file = hm_invocation_option(invocation, 'c');
     struct hm_loader loader = {0};
     struct hm_settings settings = {0};
     struct hm_buf error = {0};

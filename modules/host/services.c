@@ -25,7 +25,8 @@ bool hm_host_service_has_vhost(const struct hm_service *service, struct hm_bytes
                    hm_bytes_equal(vhost->name, name)) != NULL;
 }
 
-struct hm_host_service *hm_host_service_new(const struct hm_service *service, const char *place,
+struct hm_host_service *hm_host_service_new(const struct hm_service *service,
+                                            const char *config_origin,
                                             const struct hm_check_plan *plan)
 {
     struct hm_host_service *own = hm_alloc(1, sizeof *own);
@@ -47,7 +48,7 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service, co
             copy->vhosts[copy->vhosts_count++].name = name;
         }
     }
-    own->place = hm_copy_text(place);
+    own->config_origin = hm_copy_text(config_origin);
     bool is_named = copy->vhosts_count && copy->vhosts[0].name.data[0] != '*';
     const char *host =
         is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* NUL-terminated */
@@ -73,7 +74,7 @@ void hm_host_service_free(struct hm_host_service *service)
                 hm_bytes_free(one->name));
     hm_free(service->service.tags);
     hm_check_plan_fini(&service->plan);
-    hm_free(service->place);
+    hm_free(service->config_origin);
     hm_free(service);
 }
 

@@ -9,8 +9,8 @@
 struct hm_host_service {
     struct hm_service service; /* owns its lists and strings; its health comes from `check` */
     struct hm_addr address; /* custom address, with port 0; if unset, the host's addresses apply */
-    char *place;            /* "a.yaml:12" for a service of the configuration; NULL: announced by
-                               command */
+    char *config_origin;    /* "a.yaml:12" for a service of the configuration; NULL: announced by
+                       command */
     uint32_t ttl_s;         /* TTL of the announcement; 0: it does not expire */
     hm_ms expires;          /* expiry time of the announcement; HM_NEVER: it does not expire */
     struct hm_check_plan plan; /* the health check's settings; owns its strings */
@@ -27,7 +27,8 @@ struct hm_host_services {
 
 /* Creates a service from copies of the arguments. Virtual hosts are stored in lower case, each
  * once. `plan` NULL: the service is announced, and its tags say how it is checked. */
-struct hm_host_service *hm_host_service_new(const struct hm_service *service, const char *place,
+struct hm_host_service *hm_host_service_new(const struct hm_service *service,
+                                            const char *config_origin,
                                             const struct hm_check_plan *plan);
 void hm_host_service_free(struct hm_host_service *service);
 

@@ -131,7 +131,7 @@ static void read_service(const struct hm_conf_node *node, struct hm_host_service
     struct hm_label tags[HM_TAGS_MAX];
     struct hm_domain vhosts[64];
     struct hm_check_plan plan = {0};
-    char place[512];
+    char config_origin[512];
     HM_LOCAL(hm_buf, why);
     struct hm_service service = {
         .name = hm_name_of(hm_conf_text(node, "name")),
@@ -142,8 +142,9 @@ static void read_service(const struct hm_conf_node *node, struct hm_host_service
     };
     hm_check_plan_read(node, &plan, errors);
     if (hm_conf_is_set(node, "address")) {
-        snprintf(place, sizeof place, HM_ADDRESS_TAG "%s", hm_conf_text(node, "address"));
-        tags[service.tags_count++].name = hm_name_of(place);
+        snprintf(config_origin, sizeof config_origin, HM_ADDRESS_TAG "%s",
+                 hm_conf_text(node, "address"));
+        tags[service.tags_count++].name = hm_name_of(config_origin);
     }
     read_tags(node, tags, &service.tags_count, errors);
     read_site_settings(node, &service, errors);
@@ -153,13 +154,14 @@ static void read_service(const struct hm_conf_node *node, struct hm_host_service
         hm_conf_error(
             errors, &node->origin,
             "service '%s' on port %u is already declared in %s; remove one of the declarations",
-            service.name.text, service.port, other->place);
+            service.name.text, service.port, other->config_origin);
     } else if (!hm_host_service_is_valid(&service, &why) ||
                !hm_host_services_have_room(services, &service, &why)) {
         hm_conf_error(errors, &node->origin, "%s", hm_buf_text(&why));
     } else {
-        snprintf(place, sizeof place, "%s:%u", node->origin.file, node->origin.line);
-        hm_host_services_add(services, hm_host_service_new(&service, place, &plan));
+        snprintf(config_origin, sizeof config_origin, "%s:%u", node->origin.file,
+                 node->origin.line);
+        hm_host_services_add(services, hm_host_service_new(&service, config_origin, &plan));
     }
 }
 

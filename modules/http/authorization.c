@@ -64,7 +64,7 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
     }
     const char *other =
         api->extension ? hm_http_header(request, api->extension->token_header) : NULL;
-    const char *given = hm_http_header(request, "Authorization");
+    const char *credential = hm_http_header(request, "Authorization");
     size_t scheme = strlen("Bearer ");
     struct hm_addr client = hm_http_client(request);
     *grant = (struct hm_http_grant){HM_HTTP_PUBLIC, ""};
@@ -72,14 +72,14 @@ void hm_http_identify(struct hm_http_api *api, struct hm_http_request *request,
     HM_SCOPED_LOCK(&api->lock);
     if (!api->rights) {
         grant->right = HM_HTTP_READ;
-    } else if (given && strncasecmp(given, "Bearer ", scheme) == 0) {
-        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(given + scheme), grant);
+    } else if (credential && strncasecmp(credential, "Bearer ", scheme) == 0) {
+        (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(credential + scheme), grant);
     } else if (other && *other) {
         (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(other), grant);
     } else if (request->token && *request->token) {
         (void)hm_http_permissions_find(api->rights, hm_bytes_of_text(request->token), grant);
-    } else if ((given = hm_http_cookie(request, COOKIE))) {
-        *by_cookie = hm_http_permissions_find(api->rights, hm_bytes_of_text(given), grant);
+    } else if ((credential = hm_http_cookie(request, COOKIE))) {
+        *by_cookie = hm_http_permissions_find(api->rights, hm_bytes_of_text(credential), grant);
     } else if (!anonymous_refusal(request) &&
                hm_http_permissions_find(api->rights, HM_HTTP_NO_TOKEN, grant) &&
                !hm_route_is_own(&client)) {

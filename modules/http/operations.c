@@ -137,7 +137,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
     static const struct hm_conf_key operation##_keys[] = {__VA_ARGS__};                            \
     enum { operation##_answer = HM_MSG_##reply_kind };
 #define HM_ARGUMENT(name, type, help, ...) {#name, HM_CONF_##type, HM_CONF_ONE, help, __VA_ARGS__},
-#define HM_OPTION(name, letter, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
+#define HM_OPTION(name, short_name, value, type, help, ...) HM_ARGUMENT(name, type, help, __VA_ARGS__)
 #define HM_QUERY HM_ARGUMENT
 #define HM_COMMAND(...)
 #define HM_ROUTE(operation, name_, method_, path_, right_, handle_, help_, example_, answer_, ...) \

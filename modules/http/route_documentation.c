@@ -132,13 +132,13 @@ static json_t *operation_id(const struct hm_http_route *route)
     }
     bool begins = false;
     for (const char *at = route->path; *at; at++) {
-        bool letter = isalnum((unsigned char)*at);
+        bool is_alphanumeric = isalnum((unsigned char)*at);
         if (*at == '{') {
             hm_buf_append_text(&id, "By");
-        } else if (letter) {
+        } else if (is_alphanumeric) {
             hm_buf_printf(&id, "%c", begins ? toupper((unsigned char)*at) : *at);
         }
-        begins = !letter;
+        begins = !is_alphanumeric;
     }
     return hm_json_text(hm_buf_view(&id));
 }

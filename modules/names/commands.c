@@ -11,17 +11,17 @@
 
 /* Sends the command's request to the name registry. `reply` receives a message answer. Returns
  * the exit code. */
-static int request_registry(struct hm_given *given, struct hm_message *reply)
+static int request_registry(struct hm_invocation *invocation, struct hm_message *reply)
 {
     HM_LOCAL(hm_buf, bytes);
-    const struct hm_message *body = given->own;
+    const struct hm_message *body = invocation->own;
     struct hm_name log = hm_name_of("role.names");
     hm_message_encode(&bytes, body);
     struct hm_message request = HM_MSG(log_query, .name = log, .data = hm_buf_view(&bytes));
     if (body->kind == HM_MSG_names_register || body->kind == HM_MSG_names_release) {
         request = HM_MSG(log_write, .name = log, .data = hm_buf_view(&bytes));
     }
-    return hm_client_request(&given->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, reply);
+    return hm_client_request(&invocation->client, &request, HM_LOG_NODE_MS, HM_MSG_answer, reply);
 }
 
 /* Decodes the current owner from an answer into `out`, a names_holder. False: the answer has
@@ -34,19 +34,19 @@ static bool decode_holder(struct hm_client *client, const struct hm_answer *answ
 
 /* ---- register, release, check ---- */
 
-static void complain_unregistered(const struct hm_given *given)
+static void complain_unregistered(const struct hm_invocation *invocation)
 {
-    hm_complain("not found: the name '%s' is not registered", given->words[0]);
+    hm_complain("not found: the name '%s' is not registered", invocation->words[0]);
 }
 
 /* Prints the result of a register or release. With --format json it goes to stdout even if it is an
  * error. */
-static int print_result(const struct hm_given *given, const struct hm_answer *answer,
+static int print_result(const struct hm_invocation *invocation, const struct hm_answer *answer,
                         const struct hm_names_item *holder, struct hm_bytes owner, const char *done)
 {
-    const char *name = given->words[0];
+    const char *name = invocation->words[0];
     int code = hm_status_exit_code((enum hm_status)answer->status);
-    if (given->options.json) {
+    if (invocation->options.json) {
         json_t *has = holder                    ? hm_json_text(holder->owner)
                       : answer->status == HM_OK ? hm_json_text(owner)
                                                 : json_null();
@@ -56,7 +56,7 @@ static int print_result(const struct hm_given *given, const struct hm_answer *an
     } else if (holder) {
         hm_complain("'%s' belongs to '%.*s'", name, HM_TEXT(holder->owner));
     } else if (answer->status == HM_NOT_FOUND) {
-        complain_unregistered(given);
+        complain_unregistered(invocation);
     } else if (answer->status != HM_OK) {
         return hm_complain_status(answer->status, answer->reason);
     } else {
@@ -65,24 +65,25 @@ static int print_result(const struct hm_given *given, const struct hm_answer *an
     return code;
 }
 
-static int write_and_print(struct hm_given *given, struct hm_bytes owner, const char *done)
+static int write_and_print(struct hm_invocation *invocation, struct hm_bytes owner,
+                           const char *done)
 {
     struct hm_message reply;
     struct hm_message holder;
-    int code = request_registry(given, &reply);
+    int code = request_registry(invocation, &reply);
     if (code != EXIT_OK) {
         return code;
     }
-    bool has_holder = decode_holder(&given->client, &reply.answer, &holder);
-    return print_result(given, &reply.answer, has_holder ? &holder.names_holder.item : NULL, owner,
-                        done);
+    bool has_holder = decode_holder(&invocation->client, &reply.answer, &holder);
+    return print_result(invocation, &reply.answer, has_holder ? &holder.names_holder.item : NULL,
+                        owner, done);
 }
 
 /* Without --owner a random owner is generated: of two clients that register a name, only one can
  * succeed. */
-static int run_register(struct hm_given *given)
+static int run_register(struct hm_invocation *invocation)
 {
-    struct hm_message *request = given->own;
+    struct hm_message *request = invocation->own;
     struct hm_bytes *owner = &request->names_register.owner;
     char generated[HM_ID_TEXT_BYTES];
     if (!owner->size) {
@@ -90,40 +91,41 @@ static int run_register(struct hm_given *given)
         randombytes_buf(id.bytes, sizeof id.bytes);
         *owner = hm_bytes_of_text(hm_id_format(&id, generated));
     }
-    return write_and_print(given, *owner, "belongs to");
+    return write_and_print(invocation, *owner, "belongs to");
 }
 
-static int run_release(struct hm_given *given)
+static int run_release(struct hm_invocation *invocation)
 {
-    const struct hm_message *request = given->own;
-    return write_and_print(given, request->names_release.owner, "was released by");
+    const struct hm_message *request = invocation->own;
+    return write_and_print(invocation, request->names_release.owner, "was released by");
 }
 
-static int print_unregistered(const struct hm_given *given)
+static int print_unregistered(const struct hm_invocation *invocation)
 {
-    if (given->options.json) {
-        hm_json_print(json_pack("{s:o*, s:n}", "name", json_string(given->words[0]), "owner"));
+    if (invocation->options.json) {
+        hm_json_print(json_pack("{s:o*, s:n}", "name", json_string(invocation->words[0]), "owner"));
     } else {
-        complain_unregistered(given);
+        complain_unregistered(invocation);
     }
     return hm_status_exit_code(HM_NOT_FOUND);
 }
 
-static int run_check(struct hm_given *given)
+static int run_check(struct hm_invocation *invocation)
 {
     struct hm_message reply;
     struct hm_message holder;
-    int code = request_registry(given, &reply);
+    int code = request_registry(invocation, &reply);
     if (code != EXIT_OK) {
         return code;
     }
     if (reply.answer.status == HM_NOT_FOUND) {
-        return print_unregistered(given);
+        return print_unregistered(invocation);
     }
-    if (reply.answer.status != HM_OK || !decode_holder(&given->client, &reply.answer, &holder)) {
+    if (reply.answer.status != HM_OK ||
+        !decode_holder(&invocation->client, &reply.answer, &holder)) {
         return hm_complain_status(reply.answer.status, reply.answer.reason);
     }
-    if (given->options.json) {
+    if (invocation->options.json) {
         hm_json_print(hm_columns_json(hm_names_item_columns, &holder.names_holder.item));
     } else {
         const struct hm_bytes *owner = &holder.names_holder.item.owner;
@@ -149,30 +151,31 @@ static void print_items(const struct hm_message *page, bool *any)
     }
 }
 
-static int request_page(struct hm_given *given, const struct hm_buf *after, struct hm_message *page)
+static int request_page(struct hm_invocation *invocation, const struct hm_buf *after,
+                        struct hm_message *page)
 {
-    struct hm_message *request = given->own;
+    struct hm_message *request = invocation->own;
     struct hm_message reply;
     request->names_list.after = hm_buf_view(after);
-    int code = request_registry(given, &reply);
+    int code = request_registry(invocation, &reply);
     if (code == EXIT_OK && (reply.answer.status != HM_OK ||
                             hm_message_decode_only(reply.answer.data, HM_MSG_names_page,
-                                                   &given->client.arena, page) != HM_OK)) {
+                                                   &invocation->client.arena, page) != HM_OK)) {
         code = hm_complain_status(reply.answer.status, reply.answer.reason);
     }
     return code;
 }
 
-static int run_list(struct hm_given *given)
+static int run_list(struct hm_invocation *invocation)
 {
     HM_LOCAL(hm_text_table, table);
     HM_LOCAL(hm_buf, after);
     struct hm_message page;
     const struct hm_names_page *names = &page.names_page;
     bool any = false;
-    int code = request_page(given, &after, &page);
+    int code = request_page(invocation, &after, &page);
     while (code == EXIT_OK) {
-        if (given->options.json) {
+        if (invocation->options.json) {
             print_items(&page, &any);
         } else {
             hm_columns_table(hm_names_page_columns, names, &table);
@@ -182,12 +185,12 @@ static int run_list(struct hm_given *given)
         }
         struct hm_bytes last = names->items[names->items_count - 1].name;
         hm_buf_set(&after, last);
-        code = request_page(given, &after, &page);
+        code = request_page(invocation, &after, &page);
     }
-    if (given->options.json && any) {
+    if (invocation->options.json && any) {
         puts("\n]"); /* also after an error, so that the output is valid JSON; the exit code reports
                         the error */
-    } else if (given->options.json && code == EXIT_OK) {
+    } else if (invocation->options.json && code == EXIT_OK) {
         puts("[]");
     } else if (code == EXIT_OK) {
         hm_text_table_print(&table);

@@ -22,11 +22,11 @@
  * node, the first request connects to the daemon, which forwards it. */
 static void prefer_local_nginx(struct hm_cli *cli)
 {
-    struct hm_given *given = cli->given;
+    struct hm_invocation *invocation = cli->invocation;
     const char *path = getenv("HIVEMIND_SOCKET");
-    if (!cli->is_open && !given->options.socket && !(path && *path)) {
-        given->client = (struct hm_client){.timeout_ms = given->options.timeout_ms};
-        cli->is_open = hm_control_find_nginx(&given->client.control);
+    if (!cli->is_open && !invocation->options.socket && !(path && *path)) {
+        invocation->client = (struct hm_client){.timeout_ms = invocation->options.timeout_ms};
+        cli->is_open = hm_control_find_nginx(&invocation->client.control);
     }
 }
 
@@ -92,7 +92,7 @@ static int run_list(struct hm_cli *cli)
 
 static int run_remove_or_renew(struct hm_cli *cli)
 {
-    bool renews = strcmp(cli->given->command->name, "renew") == 0;
+    bool renews = strcmp(cli->invocation->command->name, "renew") == 0;
     const char *site;
     int code = EXIT_OK;
     for (size_t i = 0; code == EXIT_OK && (site = hm_cli_arg(cli, i)); i++) {

@@ -68,12 +68,12 @@ static void fix_emergency(struct hm_doctor *doctor, const struct hm_nginx_instal
 {
     char file[256];
     unsigned line;
-    const char *place = strstr(text, " in /");
+    const char *location = strstr(text, " in /");
     if (strstr(text, "unknown directive \"hivemind") && access(AVAILABLE, F_OK) == 0) {
         hm_doctor_fix(doctor, "ln -sf " AVAILABLE " " ENABLED);
     } else if (strstr(text, "unknown directive \"hivemind") && *nginx->module) {
         hm_doctor_fix(doctor, "echo 'load_module %s;' > " ENABLED, nginx->module);
-    } else if (place && sscanf(place, " in %255[^:]:%u", file, &line) == 2) {
+    } else if (location && sscanf(location, " in %255[^:]:%u", file, &line) == 2) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", line, file);
     } else {
         hm_doctor_fix(doctor, "nginx -t");
@@ -291,7 +291,7 @@ static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
     struct hm_message reply;
     size_t count = 0, i;
     json_t *site;
-    HM_LOCAL(hm_buf, places);
+    HM_LOCAL(hm_buf, targets);
     HM_LOCAL(hm_program_result, result);
     json_array_foreach(sites, i, site) {
         char until[64];
@@ -319,15 +319,15 @@ static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
             continue;
         }
         nginx->addr.port = HTTPS_PORT;
-        hm_buf_printf(&places, "%s=%s ", nginx->host.text, HM_ADDR_TEXT(&nginx->addr));
+        hm_buf_printf(&targets, "%s=%s ", nginx->host.text, HM_ADDR_TEXT(&nginx->addr));
     }
-    command[4] = hm_buf_text(&places);
+    command[4] = hm_buf_text(&targets);
     (void)!hm_program_run(command, TLS_MS, &result);
     struct hm_bytes rest = hm_buf_view(&result.output), line;
     while (hm_text_line(&rest, &line)) {
-        char text[600], host[64], place[64], name[300], served_expiry[64] = "";
+        char text[600], host[64], address[64], name[300], served_expiry[64] = "";
         snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
-        if (sscanf(text, "%63s %63s %299s %63[^\n]", host, place, name, served_expiry) < 3) {
+        if (sscanf(text, "%63s %63s %299s %63[^\n]", host, address, name, served_expiry) < 3) {
             continue;
         }
         hm_doctor_problem(
@@ -335,7 +335,7 @@ static void probe_certificates(struct hm_doctor *doctor, const json_t *sites)
             "nginx on %s presents %s%s for %s at %s; `hivemind https list` shows the "
             "expected certificate",
             host, *served_expiry ? "a different certificate valid until " : "no certificate",
-            served_expiry, name, place);
+            served_expiry, name, address);
         hm_doctor_fix_on(doctor, hm_name_of(host),
                          *served_expiry
                              ? "grep -rn ssl_certificate /etc/nginx  # replace a fixed "

@@ -130,7 +130,7 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
     const struct hm_setup_plan *plan = steps->plan;
     uint64_t was = hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node");
     uint64_t is = hm_setup_has_daemon(plan)
-                      ? hm_setup_read_cluster((const char *)plan->place.data.data)
+                      ? hm_setup_read_cluster((const char *)plan->location.data.data)
                       : plan->request->cluster;
     struct hm_buf error = {0};
     struct hm_key seed;

@@ -5,14 +5,14 @@
 
 #include <unistd.h>
 
-static int run_backup(struct hm_given *given)
+static int run_backup(struct hm_invocation *invocation)
 {
     if (geteuid() != 0) {
         hm_complain("cannot back up the cluster: only root can write to /var/backups/hivemind. "
                     "Run:\n  sudo hivemind backup");
         return EXIT_FAILED;
     }
-    return hm_become_script("backup", "now", given->words);
+    return hm_become_script("backup", "now", invocation->words);
 }
 
 const struct hm_command hm_command_backup = {

@@ -192,7 +192,7 @@ static void write_peers(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     if (hm_setup_has_daemon(plan)) {
         struct hm_addr own = plan->own;
-        own.port = plan->place.advertise.port ? plan->place.advertise.port : HM_DAEMON_PORT;
+        own.port = plan->location.advertise.port ? plan->location.advertise.port : HM_DAEMON_PORT;
         hm_buf_printf(out, " %s", HM_ADDR_TEXT(&own));
         if (!hm_addr_is_loopback(&own)) {
             hm_buf_printf(out, " 127.0.0.1:%u", own.port);
@@ -226,7 +226,7 @@ void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *
     write_peers(plan, out);
     /* An address that the operator has chosen applies to both nodes. Otherwise the nginx node would
      * prefer IPv4, and would move to the public address whenever a tunnel is down. */
-    if (plan->request->advertise || !hm_addr_is_none(&plan->place.advertise)) {
+    if (plan->request->advertise || !hm_addr_is_none(&plan->location.advertise)) {
         hm_buf_printf(out, ";\n    advertise %s", HM_IP_TEXT(&plan->own));
     }
     if (!hm_addr_is_none(&plan->public_address)) {

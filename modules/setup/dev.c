@@ -52,13 +52,13 @@ static const struct argp_option options[] = {
     {0},
 };
 
-static void check_dev(struct hm_given *given, struct argp_state *state)
+static void check_dev(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct dev *dev = given->own;
-    const char *name = hm_given_option(given, KEY_NAME);
-    const char *zone = hm_given_option(given, KEY_ZONE);
-    const char *modules = hm_given_option(given, KEY_MODULES);
-    const char *nodes = hm_given_option(given, KEY_NODES);
+    struct dev *dev = invocation->own;
+    const char *name = hm_invocation_option(invocation, KEY_NAME);
+    const char *zone = hm_invocation_option(invocation, KEY_ZONE);
+    const char *modules = hm_invocation_option(invocation, KEY_MODULES);
+    const char *nodes = hm_invocation_option(invocation, KEY_NODES);
     char path[PATH_MAX];
     dev->name = hm_option_name(state, name ? name : "dev", "the node name");
     dev->zone = zone ? zone : "home.arpa";
@@ -78,10 +78,12 @@ static void check_dev(struct hm_given *given, struct argp_state *state)
 
 static bool make_directory(struct dev *dev)
 {
-    const char *places[] = {getenv("XDG_RUNTIME_DIR"), "/dev/shm", "/tmp"};
-    for (size_t i = 0; i < HM_COUNT(places); i++) {
-        if (places[i] && places[i][0] == '/' && strlen(places[i]) < DIRECTORY_BYTES - 32) {
-            snprintf(dev->directory, sizeof dev->directory, "%s/hivemind-dev-XXXXXX", places[i]);
+    const char *directories[] = {getenv("XDG_RUNTIME_DIR"), "/dev/shm", "/tmp"};
+    for (size_t i = 0; i < HM_COUNT(directories); i++) {
+        if (directories[i] && directories[i][0] == '/' &&
+            strlen(directories[i]) < DIRECTORY_BYTES - 32) {
+            snprintf(dev->directory, sizeof dev->directory, "%s/hivemind-dev-XXXXXX",
+                     directories[i]);
             if (mkdtemp(dev->directory)) {
                 return true;
             }
@@ -286,12 +288,12 @@ static void on_ready(void *context)
     fflush(stdout);
 }
 
-static int run_dev(struct hm_given *given)
+static int run_dev(struct hm_invocation *invocation)
 {
-    struct dev *dev = given->own;
+    struct dev *dev = invocation->own;
     char file[DIRECTORY_BYTES + 16];
     int code = EXIT_FAILED;
-    char *more = (char *)hm_given_option(given, KEY_ROLES);
+    char *more = (char *)hm_invocation_option(invocation, KEY_ROLES);
     HM_LOCAL(hm_buf, roles);
     dev->roles = &roles;
     hm_buf_append_text(&roles, "control, host");

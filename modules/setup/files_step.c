@@ -137,7 +137,7 @@ static enum hm_status check_root_key(const struct hm_setup_plan *plan, const str
                                      struct hm_buf *error)
 {
     HM_LOCAL(hm_root_key, root);
-    if (hm_restore_find_root_key((const char *)plan->place.data.data, key, &root)) {
+    if (hm_restore_find_root_key((const char *)plan->location.data.data, key, &root)) {
         return HM_OK;
     }
     hm_buf_printf(error,
@@ -145,19 +145,19 @@ static enum hm_status check_root_key(const struct hm_setup_plan *plan, const str
                   ": its root key is not in %s/" HM_NODE_ROOT_KEY_FILE
                   ". Copy the root key there, or run `mv " HM_SETUP_KEY " " HM_SETUP_KEY
                   ".old` to get new keys, then run this command again",
-                  (const char *)plan->place.data.data);
+                  (const char *)plan->location.data.data);
     return HM_NOT_FOUND;
 }
 
 static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *error)
 {
-    const struct hm_key *given = steps->plan->request->key;
+    const struct hm_key *supplied_key = steps->plan->request->key;
     const struct hm_file_owner owner = {steps->uid, steps->gid, 0600};
     struct hm_key key;
     char text[HM_KEY_TEXT_BYTES];
     enum hm_status status = HM_OK;
-    if (given) {
-        key = *given;
+    if (supplied_key) {
+        key = *supplied_key;
     } else {
         status = generate_keys(steps, &key, error);
     }
@@ -176,7 +176,7 @@ static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *err
 /* Checks that an existing key file has the cluster's key and belongs to the daemon's user. */
 static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *error)
 {
-    const struct hm_key *given = steps->plan->request->key;
+    const struct hm_key *supplied_key = steps->plan->request->key;
     struct hm_key key;
     struct stat about;
     enum hm_status status = hm_key_file_read(HM_SETUP_KEY, &key, error);
@@ -184,12 +184,12 @@ static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *err
         return status;
     }
     hm_buf_clear(error);
-    if (given && memcmp(given->bytes, key.bytes, sizeof key.bytes) != 0) {
+    if (supplied_key && memcmp(supplied_key->bytes, key.bytes, sizeof key.bytes) != 0) {
         hm_buf_printf(error,
                       HM_SETUP_KEY " is the key of another cluster (fingerprint %08x, expected "
                                    "%08x). Move the file away, then run this command again:\n"
                                    "  mv " HM_SETUP_KEY " " HM_SETUP_KEY ".old",
-                      hm_key_id(&key), hm_key_id(given));
+                      hm_key_id(&key), hm_key_id(supplied_key));
         status = HM_EXISTS;
     } else if (stat(HM_SETUP_KEY, &about) == 0 && about.st_uid != steps->uid) {
         if (chown(HM_SETUP_KEY, steps->uid, steps->gid) == 0) {
@@ -225,7 +225,7 @@ static enum hm_status refuse_new_key(const struct hm_setup_plan *plan, struct hm
         plan->configured
             ? ""
             : "If a restore was interrupted, repeat the restore with its --key option.\n",
-        (const char *)plan->place.data.data);
+        (const char *)plan->location.data.data);
     return HM_NOT_FOUND;
 }
 

@@ -67,9 +67,10 @@ struct init {
     struct hm_root_key root_key; /* from the directory of the backup */
 };
 
-static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_option(struct hm_invocation *invocation, int key, char *text,
+                         struct argp_state *state)
 {
-    struct init *init = given->own;
+    struct init *init = invocation->own;
     struct hm_buf error = {0};
     switch (key) {
     case KEY_ZONE:
@@ -99,13 +100,15 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
     }
 }
 
-static void check_init_options(struct hm_given *given, struct argp_state *state)
+static void check_init_options(struct hm_invocation *invocation, struct argp_state *state)
 {
-    if (hm_given_option(given, KEY_KEY) && !hm_given_option(given, KEY_RESTORE)) {
+    if (hm_invocation_option(invocation, KEY_KEY) &&
+        !hm_invocation_option(invocation, KEY_RESTORE)) {
         argp_error(state, "--key requires --restore. To use an existing key for a new cluster, "
                           "copy the key to " HM_SETUP_KEY);
     }
-    if (hm_given_option(given, KEY_REPLACE) && !hm_given_option(given, KEY_RESTORE)) {
+    if (hm_invocation_option(invocation, KEY_REPLACE) &&
+        !hm_invocation_option(invocation, KEY_RESTORE)) {
         argp_error(state, "--replace requires --restore");
     }
 }
@@ -113,10 +116,11 @@ static void check_init_options(struct hm_given *given, struct argp_state *state)
 /* ---- a backup ---- */
 
 /* Returns the file or directory to restore; NULL: the command creates a new cluster. */
-static const char *get_backup_path(const struct hm_given *given)
+static const char *get_backup_path(const struct hm_invocation *invocation)
 {
-    return given->command == &hm_command_restore ? given->words[0]
-                                                 : hm_given_option(given, KEY_RESTORE);
+    return invocation->command == &hm_command_restore
+               ? invocation->words[0]
+               : hm_invocation_option(invocation, KEY_RESTORE);
 }
 
 /* Prompts for the cluster key. */
@@ -164,7 +168,7 @@ static void read_backup_zones(struct init *init)
     for (size_t i = range.first; i < range.end && setup->zone_count < HM_SETUP_ZONES_MAX; i++) {
         struct hm_bytes zone = view->records.items[i]->key;
         char *name = init->names[setup->zone_count];
-        if (zone.size <= HM_DOMAIN_MAX && !hm_view_zone_is_given_up(view, zone)) {
+        if (zone.size <= HM_DOMAIN_MAX && !hm_view_zone_is_abandoned(view, zone)) {
             memcpy(name, zone.data, zone.size);
             init->zones[setup->zone_count++] = name;
         }
@@ -179,7 +183,7 @@ static void read_backup_roles(struct init *init)
 {
     const struct hm_members *members = &hm_state_view(init->backup.state)->members;
     struct hm_name name = init->setup.name ? hm_name_of(init->setup.name) : hm_setup_default_name();
-    struct hm_token_wish was = {0};
+    struct hm_token_spec was = {0};
     for (size_t i = 0; i < members->count; i++) {
         hm_token_copy_roles(&was, name.text, members->items[i]);
     }
@@ -197,10 +201,10 @@ static void read_backup_roles(struct init *init)
     }
 }
 
-static int read_backup(struct hm_given *given)
+static int read_backup(struct hm_invocation *invocation)
 {
-    struct init *init = given->own;
-    const char *file = get_backup_path(given);
+    struct init *init = invocation->own;
+    const char *file = get_backup_path(invocation);
     HM_LOCAL(hm_buf, path);
     struct stat about;
     if (stat(file, &about) == 0 && S_ISDIR(about.st_mode)) {
@@ -209,7 +213,7 @@ static int read_backup(struct hm_given *given)
     }
     int code = hm_backup_reader_load(file, true, &init->backup);
     if (code == EXIT_OK) {
-        code = read_key(init, hm_given_option(given, KEY_KEY), file);
+        code = read_key(init, hm_invocation_option(invocation, KEY_KEY), file);
     }
     if (code == EXIT_OK) {
         read_backup_roles(init);
@@ -218,7 +222,7 @@ static int read_backup(struct hm_given *given)
         read_backup_zones(init);
     }
     init->setup.backup = &init->backup;
-    init->setup.replaces = hm_given_option(given, KEY_REPLACE) != NULL;
+    init->setup.replaces = hm_invocation_option(invocation, KEY_REPLACE) != NULL;
     init->setup.key = &init->key;
     if (code == EXIT_OK && hm_restore_find_backup_root_key(file, &init->key, &init->root_key)) {
         init->setup.root_key = &init->root_key;
@@ -244,7 +248,7 @@ static void offer_token(const char *socket)
     if (has_reply && reply.tokens_reply.tokens_count > 0) {
         printf("  add a machine:   run `hivemind token create` on a control node, then\n"
                "                   `hivemind join TOKEN` on the new machine\n");
-    } else if (has_reply && hm_token_make(&client, &(struct hm_token_wish){0}, &made) == EXIT_OK) {
+    } else if (has_reply && hm_token_make(&client, &(struct hm_token_spec){0}, &made) == EXIT_OK) {
         if (!made.loopback) {
             printf("  add a machine:   hivemind join %s\n"
                    "                   Run this on the new machine within 24 hours, after "
@@ -288,25 +292,25 @@ static void report_restore(const char *socket)
 }
 
 /* Restores the rows of lost datasets, if the backup's directory contains them. */
-static int restore_rows(const struct hm_given *given)
+static int restore_rows(const struct hm_invocation *invocation)
 {
-    const char *words[HM_COMMAND_ARGUMENTS_MAX] = {get_backup_path(given)};
+    const char *words[HM_COMMAND_ARGUMENTS_MAX] = {get_backup_path(invocation)};
     return words[0] ? hm_become_script("backup", "rows", words) : EXIT_OK;
 }
 
-static int run_init(struct hm_given *given)
+static int run_init(struct hm_invocation *invocation)
 {
-    struct init *init = given->own;
+    struct init *init = invocation->own;
     HM_LOCAL(hm_buf, again);
-    hm_given_again(given, NULL, &again);
+    hm_invocation_format(invocation, NULL, &again);
     init->setup.command = "hivemind init";
     init->setup.again = (char *)hm_buf_text(&again);
     init->setup.zones = init->zones;
-    init->setup.name = hm_given_option(given, KEY_NAME);
-    init->setup.advertise = hm_given_option(given, KEY_ADDRESS);
-    init->setup.dry_run = hm_given_option(given, KEY_DRY_RUN) != NULL;
-    init->setup.print_more = get_backup_path(given) ? report_restore : offer_token;
-    int code = get_backup_path(given) ? read_backup(given) : EXIT_OK;
+    init->setup.name = hm_invocation_option(invocation, KEY_NAME);
+    init->setup.advertise = hm_invocation_option(invocation, KEY_ADDRESS);
+    init->setup.dry_run = hm_invocation_option(invocation, KEY_DRY_RUN) != NULL;
+    init->setup.print_more = get_backup_path(invocation) ? report_restore : offer_token;
+    int code = get_backup_path(invocation) ? read_backup(invocation) : EXIT_OK;
     if (code == EXIT_OK) {
         hm_setup_lock();
         code = hm_setup_run(&init->setup);
@@ -314,7 +318,7 @@ static int run_init(struct hm_given *given)
     hm_backup_check_fini(&init->backup);
     hm_key_wipe(&init->key);
     hm_root_key_fini(&init->root_key);
-    return code == EXIT_OK && !init->setup.dry_run ? restore_rows(given) : code;
+    return code == EXIT_OK && !init->setup.dry_run ? restore_rows(invocation) : code;
 }
 
 const struct hm_command hm_command_init = {

@@ -83,9 +83,10 @@ struct join {
 
 /* ---- options ---- */
 
-static void parse_option(struct hm_given *given, int key, char *text, struct argp_state *state)
+static void parse_option(struct hm_invocation *invocation, int key, char *text,
+                         struct argp_state *state)
 {
-    struct join *own = given->own;
+    struct join *own = invocation->own;
     struct hm_buf error = {0};
     bool is_valid = true;
     switch (key) {
@@ -122,16 +123,17 @@ static void parse_option(struct hm_given *given, int key, char *text, struct arg
 }
 
 /* Copies the token, and overwrites it in the arguments, where `ps` shows it to other users. */
-static void check_join_options(struct hm_given *given, struct argp_state *state)
+static void check_join_options(struct hm_invocation *invocation, struct argp_state *state)
 {
-    struct join *own = given->own;
-    char *word = (char *)given->words[0];
+    struct join *own = invocation->own;
+    char *word = (char *)invocation->words[0];
     size_t size = word ? strlen(word) : 0;
-    if (hm_given_option(given, KEY_RENAME) && hm_given_option(given, KEY_NAME)) {
+    if (hm_invocation_option(invocation, KEY_RENAME) &&
+        hm_invocation_option(invocation, KEY_NAME)) {
         argp_error(state, "cannot combine --rename with --name: use --rename NEW to rename this "
                           "machine, or --move --name NEW on a clone");
     }
-    if (hm_given_option(given, KEY_RENAME) && !word) {
+    if (hm_invocation_option(invocation, KEY_RENAME) && !word) {
         argp_error(state, "--rename requires a join token: run `hivemind token create` on "
                           "another member");
     }
@@ -418,10 +420,10 @@ static enum hm_status enroll_after_predecessor(const struct hm_enroll_build_requ
 
 /* Enrolls the machine. On success, stores the token and the response in the setup; on failure,
  * prints and returns the error of hm_enroll(). `moves`: the existing files will be moved away. */
-static enum hm_status enroll_machine(struct hm_given *given, const struct hm_token *token,
+static enum hm_status enroll_machine(struct hm_invocation *invocation, const struct hm_token *token,
                                      struct hm_bytes addresses, bool moves)
 {
-    struct join *own = given->own;
+    struct join *own = invocation->own;
     const struct hm_enrolled *response = &own->enrolled;
     struct hm_buf error = {0};
     bool is_configured = !moves && access(HM_SETUP_FILE, F_OK) == 0;
@@ -433,7 +435,7 @@ static enum hm_status enroll_machine(struct hm_given *given, const struct hm_tok
         .secret = &own->secret,
         .addresses = addresses,
         .name = own->name.size ? own->name : hm_setup_default_name(),
-        .may_control = own->setup.roles == 0 && !hm_given_option(given, KEY_NO_CONTROL) &&
+        .may_control = own->setup.roles == 0 && !hm_invocation_option(invocation, KEY_NO_CONTROL) &&
                        (!is_configured || own->present.roles & HM_SETUP_CONTROL)};
     enum hm_status status = find_secret(&own->secret);
     if (status == HM_OK && !is_configured && own->setup.roles == 0) {
@@ -564,50 +566,52 @@ static bool changes_name(const struct join *own, enum standing standing)
 
 /* A clone is indistinguishable from its original while the original is offline, so only the
  * options decide whether the identity on this disk belongs to this machine. */
-static enum hm_setup_move choose_move(const struct hm_given *given, enum standing standing)
+static enum hm_setup_move choose_move(const struct hm_invocation *invocation,
+                                      enum standing standing)
 {
-    if (hm_given_option(given, KEY_RENAME)) {
-        return changes_name(given->own, standing) ? HM_SETUP_MOVE_RENAME : HM_SETUP_MOVE_OUT;
+    if (hm_invocation_option(invocation, KEY_RENAME)) {
+        return changes_name(invocation->own, standing) ? HM_SETUP_MOVE_RENAME : HM_SETUP_MOVE_OUT;
     }
-    return standing != ANOTHERS && has_other_name(given->own) ? HM_SETUP_MOVE_CLONE
-                                                              : HM_SETUP_MOVE_OUT;
+    return standing != ANOTHERS && has_other_name(invocation->own) ? HM_SETUP_MOVE_CLONE
+                                                                   : HM_SETUP_MOVE_OUT;
 }
 
 /* Removes the machine from its current cluster, but only after the new cluster has accepted it. */
-static int move_machine(struct hm_given *given, const struct hm_token *token,
+static int move_machine(struct hm_invocation *invocation, const struct hm_token *token,
                         struct hm_bytes addresses, enum standing standing)
 {
-    struct join *own = given->own;
-    int code = hm_status_exit_code(enroll_machine(given, token, addresses, true));
+    struct join *own = invocation->own;
+    int code = hm_status_exit_code(enroll_machine(invocation, token, addresses, true));
     if (code == EXIT_OK && changes_name(own, standing)) {
         code = check_other_control(&own->enrolled);
     }
     code = code == EXIT_OK ? check_roles(&own->setup, true) : code;
-    code = code == EXIT_OK ? hm_setup_move_out(choose_move(given, standing), own->name.text) : code;
+    code = code == EXIT_OK ? hm_setup_move_out(choose_move(invocation, standing), own->name.text)
+                           : code;
     return code;
 }
 
 /* Gives a revoked machine new keys, and keeps its data. If only its nginx instance was revoked, the
  * daemon admits the new key, and the token stays unused. */
-static int renew_keys(struct hm_given *given, const struct hm_token *token,
+static int renew_keys(struct hm_invocation *invocation, const struct hm_token *token,
                       struct hm_bytes addresses)
 {
-    struct join *own = given->own;
+    struct join *own = invocation->own;
     own->setup.renews_keys = true;
     if (own->present.is_inside && access(HM_SETUP_FILE, F_OK) == 0) {
         return EXIT_OK;
     }
-    return hm_status_exit_code(enroll_machine(given, token, addresses, false));
+    return hm_status_exit_code(enroll_machine(invocation, token, addresses, false));
 }
 
 /* Enrolls, unless the local node reports that it is a connected member. Files prove nothing:
  * since they were written, the cluster may have been restored or may have revoked the machine. */
-static int use_token(struct hm_given *given, const struct hm_token *token,
+static int use_token(struct hm_invocation *invocation, const struct hm_token *token,
                      struct hm_bytes addresses)
 {
-    struct join *own = given->own;
-    bool may_move = hm_given_option(given, KEY_MOVE);
-    bool may_rename = hm_given_option(given, KEY_RENAME);
+    struct join *own = invocation->own;
+    bool may_move = hm_invocation_option(invocation, KEY_MOVE);
+    bool may_rename = hm_invocation_option(invocation, KEY_RENAME);
     bool is_configured = access(HM_SETUP_FILE, F_OK) == 0;
     own->present = hm_setup_inspect_node();
     enum standing standing = inspect_machine(own, token, may_move || may_rename);
@@ -620,10 +624,10 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
         return EXIT_FAILED;
     }
     if ((standing > SAME && may_move) || (changes_name(own, standing) && may_rename)) {
-        return move_machine(given, token, addresses, standing);
+        return move_machine(invocation, token, addresses, standing);
     }
     if (standing == REVOKED && !has_other_name(own)) {
-        return renew_keys(given, token, addresses);
+        return renew_keys(invocation, token, addresses);
     }
     if (standing > SAME) {
         complain_of_another(own, standing);
@@ -644,7 +648,7 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     }
     bool stays = standing == SAME && own->present.is_inside && has_files(own);
     /* Anyone who has seen a token can forge a refusal, so a refusal changes nothing locally. */
-    enum hm_status status = stays ? HM_OK : enroll_machine(given, token, addresses, false);
+    enum hm_status status = stays ? HM_OK : enroll_machine(invocation, token, addresses, false);
     if (status == HM_NAME_TAKEN && standing == SAME) {
         hm_complain("if only this machine's address has changed, start its node, which rejoins "
                     "automatically. If this machine is a clone of that node, run:\n"
@@ -656,13 +660,13 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     return hm_status_exit_code(status);
 }
 
-static int run_join(struct hm_given *given)
+static int run_join(struct hm_invocation *invocation)
 {
-    struct join *own = given->own;
+    struct join *own = invocation->own;
     struct hm_token token;
     struct hm_bytes addresses;
     HM_LOCAL(hm_buf, again);
-    hm_given_again(given, given->words[0], &again);
+    hm_invocation_format(invocation, invocation->words[0], &again);
     own->setup.command = "hivemind join";
     own->setup.again = (char *)hm_buf_text(&again);
     own->setup.services = own->services;
@@ -673,9 +677,9 @@ static int run_join(struct hm_given *given)
         own->join[i] = own->controls[i];
     }
     own->setup.name = own->name.size ? own->name.text : NULL;
-    own->setup.advertise = hm_given_option(given, KEY_ADDRESS);
-    own->setup.dry_run = hm_given_option(given, KEY_DRY_RUN) != NULL;
-    if (geteuid() != 0 && (given->words[0] || !own->setup.dry_run)) {
+    own->setup.advertise = hm_invocation_option(invocation, KEY_ADDRESS);
+    own->setup.dry_run = hm_invocation_option(invocation, KEY_DRY_RUN) != NULL;
+    if (geteuid() != 0 && (invocation->words[0] || !own->setup.dry_run)) {
         hm_complain("cannot join: only root can set up a node. Run this command, which prompts for "
                     "the token:\n"
                     "  sudo hivemind join -");
@@ -688,16 +692,16 @@ static int run_join(struct hm_given *given)
     if (own->setup.advertise &&
         !hm_went_well(hm_setup_parse_address(own->setup.advertise, &addr, &error), &error)) {
         code = EXIT_USAGE;
-    } else if (own->setup.dry_run &&
-               (hm_given_option(given, KEY_MOVE) || hm_given_option(given, KEY_RENAME))) {
+    } else if (own->setup.dry_run && (hm_invocation_option(invocation, KEY_MOVE) ||
+                                      hm_invocation_option(invocation, KEY_RENAME))) {
         hm_complain("--dry-run cannot be combined with --move or --rename");
         code = EXIT_USAGE;
-    } else if (!given->words[0]) {
+    } else if (!invocation->words[0]) {
         hm_setup_lock();
         code = go_on();
     } else if (read_token(own, &token, &addresses)) {
         hm_setup_lock(); /* lock only after the prompt for the token */
-        code = use_token(given, &token, addresses);
+        code = use_token(invocation, &token, addresses);
         hm_token_wipe(&token);
     }
     hm_wipe(own->text, sizeof own->text);
@@ -709,7 +713,7 @@ static int run_join(struct hm_given *given)
                     "used. See the errors above");
         code = EXIT_FAILED;
     }
-    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered &&
+    if (code == EXIT_OK && invocation->words[0] && !own->setup.token && !own->is_unanswered &&
         !own->setup.renews_keys) {
         puts("This machine is already a member of the cluster, so the token was not used.");
     }

@@ -62,10 +62,10 @@ static void format_token(const struct hm_root_key *root, const char *first, cons
                          char line[HM_TOKEN_LINE_BYTES])
 {
     struct hm_made_token made;
-    struct hm_token_wish wish = {.is_unlimited = true, .role_count = second ? 2 : 1};
-    wish.roles[0].name = hm_name_of(first);
-    wish.roles[1].name = hm_name_of(second ? second : "");
-    HM_ASSERT(hm_token_make_offline(root, &wish, &made) == EXIT_OK);
+    struct hm_token_spec spec = {.is_unlimited = true, .role_count = second ? 2 : 1};
+    spec.roles[0].name = hm_name_of(first);
+    spec.roles[1].name = hm_name_of(second ? second : "");
+    HM_ASSERT(hm_token_make_offline(root, &spec, &made) == EXIT_OK);
     snprintf(line, HM_TOKEN_LINE_BYTES, "%.*s\n", HM_TOKEN_TEXT_BYTES, made.text);
     hm_wipe(&made, sizeof made);
 }
@@ -118,10 +118,10 @@ static bool generate_plain_key(const char *file)
     return done;
 }
 
-static int run_keygen(struct hm_given *given)
+static int run_keygen(struct hm_invocation *invocation)
 {
-    const char *directory = hm_given_option(given, KEY_CLUSTER);
-    const char *file = hm_given_option(given, KEY_OUTPUT);
+    const char *directory = hm_invocation_option(invocation, KEY_CLUSTER);
+    const char *file = hm_invocation_option(invocation, KEY_OUTPUT);
     if (directory && file) {
         hm_complain("invalid options: use either --cluster or --output");
         return EXIT_USAGE;

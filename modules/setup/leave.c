@@ -130,15 +130,15 @@ int hm_client_leave(struct hm_client *client, struct hm_message *reply)
                : hm_client_answer(client, &HM_MSG(leave), COMMIT_MS, HM_MSG_answer, reply);
 }
 
-static int run_leave(struct hm_given *given)
+static int run_leave(struct hm_invocation *invocation)
 {
     /* With --socket the caller means exactly one node. */
-    bool is_nginx = hm_control_is_of_nginx(&given->client.control);
-    bool is_whole_machine = !given->options.socket && !is_nginx;
-    bool is_only_node = !given->options.socket && is_nginx && access(HM_SETUP_FILE, F_OK) != 0;
+    bool is_nginx = hm_control_is_of_nginx(&invocation->client.control);
+    bool is_whole_machine = !invocation->options.socket && !is_nginx;
+    bool is_only_node = !invocation->options.socket && is_nginx && access(HM_SETUP_FILE, F_OK) != 0;
     struct hm_message reply;
-    int code = hm_client_leave(&given->client, &reply);
-    if (code == EXIT_OK && given->options.json) {
+    int code = hm_client_leave(&invocation->client, &reply);
+    if (code == EXIT_OK && invocation->options.json) {
         hm_json_print_index(reply.answer.index);
     } else if (code == EXIT_OK) {
         printf("left the cluster, committed (log index %llu)\n",
@@ -149,12 +149,12 @@ static int run_leave(struct hm_given *given)
         hm_complain(
             "nginx will rejoin at its next reload unless you remove the `hivemind { }` block");
     } else if (code == EXIT_OK) {
-        hm_client_await_end(&given->client);
+        hm_client_await_end(&invocation->client);
     }
     if (code == EXIT_OK && (is_whole_machine || is_only_node)) {
-        stop_forwarding(!given->options.json);
+        stop_forwarding(!invocation->options.json);
     }
-    if (code == EXIT_OK && is_whole_machine && !given->options.json) {
+    if (code == EXIT_OK && is_whole_machine && !invocation->options.json) {
         warn_unit_enabled();
         (void)fflush(stdout);
         warn_nginx_member();

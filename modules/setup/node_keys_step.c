@@ -98,7 +98,7 @@ enum hm_status hm_setup_write_data_file(const char *name, const char *file, stru
     snprintf(op.file, sizeof op.file, "%s", file);
     hm_buf_printf(&path, "/var/lib/hivemind/%s", name);
     enum hm_status status = hm_process_find_user(HM_SETUP_USER, &uid, &gid, error);
-    status = status == HM_OK ? hm_disk_give(hm_buf_text(&path), uid, gid, error) : status;
+    status = status == HM_OK ? hm_disk_change_owner(hm_buf_text(&path), uid, gid, error) : status;
     status = status == HM_OK ? open_data(hm_buf_text(&path), &data, error) : status;
     bool lacks_key = status == HM_NOT_FOUND && data.name; /* the directory is still open */
     return status == HM_OK || lacks_key ? write_file(&data, op, error) : status;
@@ -155,25 +155,26 @@ static enum hm_status write_endorsement(const struct data *data, const struct hm
 }
 
 /* Creates a directory for a user. A directory that a non-root user already owns is unchanged. */
-static enum hm_status make_for(const char *directory, uid_t uid, gid_t gid, struct hm_buf *error)
+static enum hm_status make_user_directory(const char *directory, uid_t uid, gid_t gid,
+                                          struct hm_buf *error)
 {
     struct stat about;
-    bool is_given = stat(directory, &about) == 0 && about.st_uid != 0;
-    return is_given ? HM_OK : hm_disk_give(directory, uid, gid, error);
+    bool is_user_owned = stat(directory, &about) == 0 && about.st_uid != 0;
+    return is_user_owned ? HM_OK : hm_disk_change_owner(directory, uid, gid, error);
 }
 
 int hm_setup_step_node_key(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
     const struct hm_setup *request = plan->request;
-    const char *directory = (const char *)plan->place.data.data;
+    const char *directory = (const char *)plan->location.data.data;
     bool has_nginx = plan->roles & HM_SETUP_NGINX;
     HM_LOCAL(data, data);
     struct hm_buf error = {0};
     if (!hm_setup_has_daemon(plan) || !(request->token || has_nginx)) {
         return EXIT_OK;
     }
-    enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
+    enum hm_status status = make_user_directory(directory, steps->uid, steps->gid, &error);
     status = status == HM_OK ? find_key(directory, request->seed,
                                         request->renews_keys && request->seed, &data, &error)
                              : status;
@@ -195,7 +196,7 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     /* Without a dedicated user, the node runs as the user of the nginx workers. */
     enum hm_status status = hm_process_find_user(
         getpwnam("hivemind-nginx") ? "hivemind-nginx" : "www-data", &uid, &gid, &error);
-    status = status == HM_OK ? make_for(HM_SETUP_NGINX_DATA, uid, gid, &error) : status;
+    status = status == HM_OK ? make_user_directory(HM_SETUP_NGINX_DATA, uid, gid, &error) : status;
     if (status == HM_OK) {
         /* Replace any key from an earlier installation with the key that enrolled, through which
          * `revoke` finds the token. */
@@ -205,7 +206,7 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
                           &error);
     }
     if (status == HM_OK && !is_alone) {
-        status = find_key((const char *)plan->place.data.data, NULL, false, &daemon, &error);
+        status = find_key((const char *)plan->location.data.data, NULL, false, &daemon, &error);
     }
     if (status == HM_OK && !is_alone) {
         bool forgets =

@@ -61,7 +61,7 @@ static bool is_outdated(const struct hm_setup_plan *plan, int pid)
 {
     HM_LOCAL(hm_buf, endorsement);
     hm_buf_printf(&endorsement, "%s/" HM_NODE_ENDORSEMENT_FILE,
-                  (const char *)plan->place.data.data);
+                  (const char *)plan->location.data.data);
     const char *const files[] = {HM_SETUP_FILE,
                                  HM_SETUP_DROP_IN(HM_SETTINGS_DROP_IN_PATTERN),
                                  HM_SETUP_KEY,

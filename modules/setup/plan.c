@@ -68,7 +68,7 @@ uint64_t hm_setup_read_cluster(const char *directory)
 static struct hm_addr read_past(struct hm_setup_plan *plan)
 {
     const struct hm_conf_node *control = hm_settings_section(&plan->settings, "control");
-    const char *directory = (const char *)plan->place.data.data;
+    const char *directory = (const char *)plan->location.data.data;
     HM_LOCAL(hm_buf, identity);
     (void)hm_text_read_in(directory, HM_NODE_IDENTITY_FILE, &identity);
     struct hm_addr last = hm_node_last_address(hm_buf_view(&identity));
@@ -101,12 +101,12 @@ static enum hm_status read_configuration(struct hm_setup_plan *plan, struct hm_b
     plan->loader.ignores_configured_paths = true;
     enum hm_status status = hm_settings_read(HM_SETUP_FILE, &plan->loader, &plan->settings, error);
     if (status == HM_OK) {
-        status = hm_node_paths_find(&plan->settings, &plan->place, error);
+        status = hm_node_paths_find(&plan->settings, &plan->location, error);
     }
     if (status != HM_OK) {
         return status;
     }
-    plan->name = plan->place.name;
+    plan->name = plan->location.name;
     for (size_t i = 0; i < plan->settings.role_count; i++) {
         plan->roles |= hm_setup_role_of(&plan->settings.roles[i]);
     }
@@ -116,10 +116,10 @@ static enum hm_status read_configuration(struct hm_setup_plan *plan, struct hm_b
         plan->page = hm_conf_address(http, "listen", HM_HTTP_PORT);
     }
     struct hm_addr last = read_past(plan);
-    plan->own = hm_addr_is_none(&plan->place.advertise)
+    plan->own = hm_addr_is_none(&plan->location.advertise)
                     ? hm_node_paths_address((const char *const *)plan->settings.join,
                                             plan->settings.join_count, &last, 0)
-                    : plan->place.advertise;
+                    : plan->location.advertise;
     return HM_OK;
 }
 
@@ -153,8 +153,8 @@ bool hm_setup_read_present(struct hm_setup_plan *plan)
     }
     const char *suffix = strrchr(name, '-');
     bool has_suffix = suffix && strcmp(suffix, "-nginx") == 0;
-    hm_control_path(name, &plan->place.control);
-    hm_buf_append_text(&plan->place.data, HM_SETUP_NGINX_DATA "/node");
+    hm_control_path(name, &plan->location.control);
+    hm_buf_append_text(&plan->location.data, HM_SETUP_NGINX_DATA "/node");
     return hm_name_set(&plan->name, name, has_suffix ? (size_t)(suffix - name) : strlen(name));
 }
 
@@ -176,14 +176,14 @@ enum hm_status hm_setup_find_node_key(const struct hm_name *name, unsigned roles
     HM_LOCAL(hm_setup_plan, plan);
     HM_LOCAL(hm_buf, ignored); /* the setup reports an invalid configuration */
     if (access(HM_SETUP_FILE, F_OK) != 0) {
-        hm_buf_printf(&plan.place.data,
+        hm_buf_printf(&plan.location.data,
                       roles == HM_SETUP_NGINX ? HM_SETUP_NGINX_DATA "/node"
                                               : "/var/lib/hivemind/%s",
                       name->text);
     } else if (read_configuration(&plan, &ignored) != HM_OK) {
         return HM_NOT_FOUND;
     }
-    return hm_setup_read_node_key(hm_buf_text(&plan.place.data), out, error);
+    return hm_setup_read_node_key(hm_buf_text(&plan.location.data), out, error);
 }
 
 static bool has_zone(const struct hm_setup_plan *plan, const char *zone)
@@ -382,9 +382,9 @@ static enum hm_status decide_plan(struct hm_setup_plan *plan, struct hm_buf *err
         status = choose_name(plan, error);
     }
     if (status == HM_OK) {
-        hm_buf_printf(&plan->place.data, "/var/lib/hivemind/%s", plan->name.text);
-        hm_put_u8(&plan->place.data, 0);
-        plan->cluster = hm_setup_read_cluster((const char *)plan->place.data.data);
+        hm_buf_printf(&plan->location.data, "/var/lib/hivemind/%s", plan->name.text);
+        hm_put_u8(&plan->location.data, 0);
+        plan->cluster = hm_setup_read_cluster((const char *)plan->location.data.data);
         status = choose_address(plan, error);
     }
     if (status == HM_OK && plan->roles & HM_SETUP_DNS) {
@@ -445,7 +445,7 @@ static bool may_have_https(const struct hm_setup_plan *plan)
 static bool is_port_of_node(const struct hm_setup_plan *plan, uint16_t port)
 {
     return port == HM_DNS_PORT || port == HM_DAEMON_PORT || port == HM_NGINX_PORT ||
-           port == plan->listen.port || port == plan->place.advertise.port;
+           port == plan->listen.port || port == plan->location.advertise.port;
 }
 
 /* Returns the requested public address, or else the public address from an earlier run. */
@@ -515,7 +515,7 @@ bool hm_setup_has_daemon(const struct hm_setup_plan *plan)
 void hm_setup_find_socket(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     if (plan->configured) {
-        hm_buf_append_text(out, (const char *)plan->place.control.data);
+        hm_buf_append_text(out, (const char *)plan->location.control.data);
     } else {
         hm_control_path(plan->name.text, out);
     }
@@ -544,7 +544,7 @@ size_t hm_setup_list_roles(const struct hm_setup_plan *plan, struct hm_name out[
 static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, identity);
-    const char *data = (const char *)plan->place.data.data;
+    const char *data = (const char *)plan->location.data.data;
     (void)hm_text_read_in(data, HM_NODE_IDENTITY_FILE, &identity);
     plan->votes =
         plan->cluster != 0 && !plan->request->replaces && hm_node_has_voted(hm_buf_view(&identity));
@@ -648,7 +648,7 @@ enum hm_status hm_setup_plan_make(const struct hm_setup *request, struct hm_setu
 
 void hm_setup_plan_fini(struct hm_setup_plan *plan)
 {
-    hm_node_paths_fini(&plan->place);
+    hm_node_paths_fini(&plan->location);
     hm_settings_fini(&plan->settings);
     hm_loader_fini(&plan->loader);
 }

@@ -43,7 +43,7 @@ struct hm_setup_plan {
     bool votes;       /* the node has control data of that cluster, and keeps it */
     struct hm_loader loader;
     struct hm_settings settings;
-    struct hm_node_location place; /* location of the daemon */
+    struct hm_node_location location; /* location of the daemon */
     struct hm_name name;
     unsigned roles; /* bits of enum hm_setup_role */
     unsigned adds;  /* roles that a restore adds to the configuration */

@@ -9,7 +9,7 @@
 static struct hm_restore_target describe_target(const struct hm_setup_plan *plan,
                                                 struct hm_name names[HM_NODE_ROLES_MAX])
 {
-    struct hm_restore_target target = {.directory = (const char *)plan->place.data.data,
+    struct hm_restore_target target = {.directory = (const char *)plan->location.data.data,
                                        .root = plan->settings.root,
                                        .name = plan->name,
                                        .addr = plan->own,
@@ -60,7 +60,7 @@ static int restore_backup(struct hm_setup_steps *steps, const char *directory)
 int hm_setup_step_restore(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
-    const char *directory = (const char *)plan->place.data.data;
+    const char *directory = (const char *)plan->location.data.data;
     struct hm_buf error = {0};
     int code = EXIT_OK;
     if (!plan->request->backup) {
@@ -74,7 +74,7 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
         code = restore_backup(steps, directory);
     }
     if (code == EXIT_OK &&
-        !hm_went_well(hm_disk_give(directory, steps->uid, steps->gid, &error), &error)) {
+        !hm_went_well(hm_disk_change_owner(directory, steps->uid, steps->gid, &error), &error)) {
         code = EXIT_FAILED;
     }
     return code;

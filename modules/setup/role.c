@@ -15,24 +15,24 @@ static void export_environment(void)
 {
     const struct hm_loader none = {0};
     HM_LOCAL(hm_settings, settings);
-    HM_LOCAL(hm_buf, places);
+    HM_LOCAL(hm_buf, origins);
     HM_LOCAL(hm_buf, socket);
     hm_settings_peek(HM_SETUP_FILE, &none, &settings);
     for (const struct hm_conf_node *role = hm_conf_first(settings.root, "roles"); role;
          role = role->next) {
-        hm_buf_printf(&places, "%s %s:%u\n", role->text, role->origin.file, role->origin.line);
+        hm_buf_printf(&origins, "%s %s:%u\n", role->text, role->origin.file, role->origin.line);
     }
-    setenv("HIVEMIND_ROLES", hm_buf_text(&places), 1);
+    setenv("HIVEMIND_ROLES", hm_buf_text(&origins), 1);
     hm_node_paths_find_control(HM_SETUP_FILE, &socket);
     if (access((const char *)socket.data, F_OK) == 0) { /* other nodes may run here, too */
         setenv("HIVEMIND_SOCKET", (const char *)socket.data, 0);
     }
 }
 
-static int run_role(struct hm_given *given)
+static int run_role(struct hm_invocation *invocation)
 {
     export_environment();
-    return hm_become_script("role", given->command->name, given->words);
+    return hm_become_script("role", invocation->command->name, invocation->words);
 }
 
 static const struct hm_command list = {

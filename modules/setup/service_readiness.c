@@ -157,15 +157,16 @@ struct hm_setup_present hm_setup_inspect_node(void)
     if (!hm_setup_read_present(&plan)) {
         return (struct hm_setup_present){0};
     }
-    const char *socket = hm_buf_text(&plan.place.control);
+    const char *socket = hm_buf_text(&plan.location.control);
     enum hm_status status = query_summary_at(socket, &text);
     bool is_joining = status == HM_NOT_FOUND || status == HM_DENIED || status == HM_NAME_TAKEN;
     return (struct hm_setup_present){
         .name = plan.name,
         .roles = plan.roles,
-        .has_trusted = hm_text_read_in(hm_buf_text(&plan.place.data), HM_NODE_TRUSTED_FILE, &text),
+        .has_trusted =
+            hm_text_read_in(hm_buf_text(&plan.location.data), HM_NODE_TRUSTED_FILE, &text),
         .has_endorsement =
-            hm_text_read_in(hm_buf_text(&plan.place.data), HM_NODE_ENDORSEMENT_FILE, &text),
+            hm_text_read_in(hm_buf_text(&plan.location.data), HM_NODE_ENDORSEMENT_FILE, &text),
         .runs = status != HM_UNREACHABLE && status != HM_REMOVED,
         .is_inside = !is_joining && status != HM_REMOVED && reaches_control(socket)};
 }
@@ -331,7 +332,7 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
     hm_ms joins_until = hm_now_ms() + REFUSED_MS;
     struct hm_http_reply reply;
     /* nginx keeps serving its table while its new node joins, and that join may still fail. */
-    hm_ms doubts_until = hm_min(end, joins_until);
+    hm_ms join_may_fail_until = hm_min(end, joins_until);
     /* With a new key, nginx counts as a member only after the node with that key reports its
      * membership. */
     bool is_out = plan->request->renews_keys;
@@ -344,7 +345,7 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
         is_out = status == HM_REMOVED || status == HM_DENIED || status == HM_NAME_TAKEN ||
                  (is_out && may_join);
         joins_until = status == HM_DENIED ? joins_until : hm_now_ms() + REFUSED_MS;
-        if (!is_out && (!may_join || hm_now_ms() >= doubts_until) &&
+        if (!is_out && (!may_join || hm_now_ms() >= join_may_fail_until) &&
             hm_http_probe_status(&local, HM_SETUP_NGINX_STATUS, "/", ANSWER_MS, &reply) == HM_OK &&
             (any || (reply.code == HTTP_OK && reply.json))) {
             return true;

@@ -98,7 +98,7 @@ static void fetch_cluster_zones(struct hm_setup_plan *plan)
                                 "zones",
                                 "--format=json",
                                 "--socket",
-                                (const char *)plan->place.control.data,
+                                (const char *)plan->location.control.data,
                                 NULL};
     HM_LOCAL(hm_program_result, result);
     json_t *zones = hm_program_run(argv, ZONES_MS, &result) == HM_OK

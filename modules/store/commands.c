@@ -67,9 +67,9 @@ static struct hm_name dataset_name(const struct hm_cli *cli)
     return name;
 }
 
-static struct hm_bytes argument_bytes(const struct hm_cli *cli, size_t place)
+static struct hm_bytes argument_bytes(const struct hm_cli *cli, size_t argument_index)
 {
-    const char *word = hm_cli_arg(cli, place);
+    const char *word = hm_cli_arg(cli, argument_index);
     return hm_bytes_of_text(word ? word : "");
 }
 

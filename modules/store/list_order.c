@@ -86,7 +86,7 @@ static json_t *compute_position(struct hm_store_file *file, const struct hm_stor
 #define BEHIND "(SELECT fields(cells, ?1) FROM kept WHERE key = ?6 AND ends > ?4)"
     HM_LOCAL(hm_buf, by);
     HM_LOCAL(hm_buf, end);
-    json_t *place = NULL;
+    json_t *position = NULL;
     hm_row_quote(change->by, &by);
     hm_buf_append(&end, list.data, list.size);
     hm_put_u8(&end, 0xff);
@@ -99,10 +99,10 @@ static json_t *compute_position(struct hm_store_file *file, const struct hm_stor
     if (hm_store_step(file, statement)) {
         int next = sqlite3_column_type(statement, 1);
         bool is_number = next == SQLITE_INTEGER || next == SQLITE_FLOAT;
-        place = is_number ? NULL : text_between(statement);
+        position = is_number ? NULL : text_between(statement);
         sqlite3_reset(statement);
     }
-    return place;
+    return position;
 }
 
 static enum hm_status set_position(struct hm_store_file *file, struct hm_store_change *change,
@@ -116,9 +116,9 @@ static enum hm_status set_position(struct hm_store_file *file, struct hm_store_c
                       HM_TEXT(change->behind));
         return HM_NOT_FOUND;
     }
-    json_t *place = compute_position(file, change, list, now_ms);
+    json_t *position = compute_position(file, change, list, now_ms);
     enum hm_status status = hm_store_file_error(file);
-    if (!place) {
+    if (!position) {
         hm_buf_printf(why,
                       status == HM_TIMEOUT
                           ? "the list is too long to position a row by field %.*s: a list consists "
@@ -132,7 +132,7 @@ static enum hm_status set_position(struct hm_store_file *file, struct hm_store_c
                                                      change->row.size, JSON_REJECT_DUPLICATES, NULL)
                                         : json_object();
     json_auto_t *name = json_stringn((const char *)change->by.data, change->by.size);
-    if (json_object_set_new(row, json_string_value(name), place) == 0) {
+    if (json_object_set_new(row, json_string_value(name), position) == 0) {
         change->row = hm_store_json_text(row, arena);
     }
     return HM_OK;

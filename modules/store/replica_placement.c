@@ -10,11 +10,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define COPIES      3u
-#define WRITE_MS    5000u
-#define LATE_MS     50u               /* retry delay after a write conflict */
-#define STAND_IN_MS 600000u           /* offline time until a replica is replaced */
-#define GIVEN_UP_MS (7 * 86400000ull) /* offline time until a replica is removed */
+#define COPIES            3u
+#define WRITE_MS          5000u
+#define LATE_MS           50u               /* retry delay after a write conflict */
+#define STAND_IN_MS       600000u           /* offline time until a replica is replaced */
+#define REPLICA_EXPIRY_MS (7 * 86400000ull) /* offline time until a replica is removed */
 
 #define DROPPED_MAX 16u
 #define DELAY_MS    3000u /* expected replication delay */
@@ -29,11 +29,12 @@ bool hm_store_has_dropped_role(const struct hm_module_ctx *ctx, const struct hm_
 
 size_t hm_store_replica_index(const struct hm_dataset *dataset, const struct hm_id *node)
 {
-    size_t place = 0;
-    while (place < dataset->replicas_count && !hm_id_equal(&dataset->replicas[place].node, node)) {
-        place++;
+    size_t replica_index = 0;
+    while (replica_index < dataset->replicas_count &&
+           !hm_id_equal(&dataset->replicas[replica_index].node, node)) {
+        replica_index++;
     }
-    return place;
+    return replica_index;
 }
 
 /* ---- applying dataset records ---- */
@@ -288,7 +289,7 @@ void hm_store_follow_record(struct hm_module_ctx *ctx, struct hm_bytes key)
 void hm_store_follow_all_records(struct hm_module_ctx *ctx)
 {
     const struct hm_module_record *record;
-    for (size_t place = 0; (record = hm_role_next_record(ctx, HM_STORE_SCOPE, &place));) {
+    for (size_t cursor = 0; (record = hm_role_next_record(ctx, HM_STORE_SCOPE, &cursor));) {
         follow_if_changed(ctx, record, true);
     }
 }
@@ -394,9 +395,9 @@ static bool add_replica(const struct hm_module_ctx *ctx, struct draft *draft,
     return true;
 }
 
-static void remove_replica(struct draft *draft, size_t place)
+static void remove_replica(struct draft *draft, size_t replica_index)
 {
-    HM_REMOVE(draft->dataset.replicas, draft->dataset.replicas_count, place, 1);
+    HM_REMOVE(draft->dataset.replicas, draft->dataset.replicas_count, replica_index, 1);
 }
 
 /* Returns true if the replica's node is still a member with the store role. */
@@ -469,10 +470,10 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
 {
     struct hm_dataset *dataset = &draft->dataset;
     const char *name = requested->dataset.text;
-    size_t place = 0;
-    while (place < dataset->replicas_count &&
-           !hm_name_equal(&dataset->replicas[place].name, &requested->node)) {
-        place++;
+    size_t replica_index = 0;
+    while (replica_index < dataset->replicas_count &&
+           !hm_name_equal(&dataset->replicas[replica_index].name, &requested->node)) {
+        replica_index++;
     }
     switch (requested->what) {
     case HM_STORE_CREATE:
@@ -502,38 +503,40 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         drop_dataset(draft, has_store_member(ctx, dataset));
         return HM_OK;
     case HM_STORE_ADD:
-        if (place < dataset->replicas_count ||
+        if (replica_index < dataset->replicas_count ||
             !add_replica(ctx, draft, &requested->node, (uint32_t)(hm_wall_ms() / 1000))) {
             hm_buf_printf(why, "%s %s", requested->node.text,
-                          place < dataset->replicas_count ? "already has a replica"
-                                                          : "is not a member with the store role");
+                          replica_index < dataset->replicas_count
+                              ? "already has a replica"
+                              : "is not a member with the store role");
             return HM_BAD_ARGUMENT;
         }
         dataset->copies = (uint8_t)hm_max(dataset->copies, dataset->replicas_count);
         return HM_OK;
     default:
-        if (place == dataset->replicas_count || dataset->replicas_count == 1) {
+        if (replica_index == dataset->replicas_count || dataset->replicas_count == 1) {
             hm_buf_printf(
                 why, "%s %s", requested->node.text,
-                place == dataset->replicas_count
+                replica_index == dataset->replicas_count
                     ? "has no replica of this dataset"
                     : "has the only replica: to delete the dataset, run `hivemind store drop`");
             return HM_BAD_ARGUMENT;
         }
-        if (!requested->copies && hm_module_find_member(ctx, &draft->replicas[place].node)) {
+        if (!requested->copies &&
+            hm_module_find_member(ctx, &draft->replicas[replica_index].node)) {
             dataset->copies = (uint8_t)(dataset->replicas_count - 1);
         } /* otherwise `copies` stays, and another node replaces the replica */
-        remove_replica(draft, place);
+        remove_replica(draft, replica_index);
         return HM_OK;
     }
 }
 
-/* Returns true if this replica recently had all changes of replica `place`. That is never the
- * case if the other replica is rejected for clock skew. */
-static bool has_all_of(const struct hm_store_dataset *dataset, size_t place)
+/* Returns true if this replica recently had all changes of replica `replica_index`. That is never
+ * the case if the other replica is rejected for clock skew. */
+static bool has_all_of(const struct hm_store_dataset *dataset, size_t replica_index)
 {
     uint64_t late_ms = (uint64_t)DELAY_MS * dataset->record.dataset.replicas_count;
-    return dataset->peers[place].caught_up_ms + late_ms > (uint64_t)hm_wall_ms();
+    return dataset->peers[replica_index].caught_up_ms + late_ms > (uint64_t)hm_wall_ms();
 }
 
 /* Returns true if the replica on `node` can be removed safely: this node's replica remains, and
@@ -662,11 +665,12 @@ bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_stor
 }
 
 /* Returns the latest known times of a replica: its last activity and its last write. */
-static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, size_t place)
+static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, size_t replica_index)
 {
     struct hm_store_known latest = {0};
     HM_EACH(dataset->has.writers, dataset->has.writers_count, known) {
-        if (HM_STORE_NUMBER(known->writer) == dataset->record.dataset.replicas[place].number) {
+        if (HM_STORE_NUMBER(known->writer) ==
+            dataset->record.dataset.replicas[replica_index].number) {
             latest.known = hm_max(latest.known, known->known);
             latest.wrote = hm_max(latest.wrote, known->wrote);
         }
@@ -676,10 +680,10 @@ static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, s
 
 /* Returns the Unix time of the last contact with a replica, or at least the time at which this
  * node opened the dataset. */
-static uint64_t contact_ms(const struct hm_store_dataset *dataset, size_t place)
+static uint64_t contact_ms(const struct hm_store_dataset *dataset, size_t replica_index)
 {
-    uint64_t last_contact = hm_max(dataset->opened_ms, dataset->peers[place].caught_up_ms);
-    return hm_max(last_contact, HM_STORE_MS(latest_of(dataset, place).known));
+    uint64_t last_contact = hm_max(dataset->opened_ms, dataset->peers[replica_index].caught_up_ms);
+    return hm_max(last_contact, HM_STORE_MS(latest_of(dataset, replica_index).known));
 }
 
 /* Re-adds this node to a dataset whose file it still has, because the file may hold the only
@@ -722,7 +726,7 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
     uint64_t now = hm_wall_ms();
     uint32_t count = dataset->record.dataset.replicas_count;
     size_t gone = count;
-    size_t given_up = count;
+    size_t expired_index = count;
     size_t stand_in = count;
     uint32_t member_count = 0;
     struct draft draft;
@@ -750,16 +754,16 @@ void hm_store_repair(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset
         }
         member_count += offline_ms < STAND_IN_MS;
         gone = offline_ms >= STAND_IN_MS ? i : gone;
-        given_up =
-            offline_ms >= GIVEN_UP_MS && !is_store_member(ctx, &dataset->record.dataset.replicas[i])
-                ? i
-                : given_up;
+        expired_index = offline_ms >= REPLICA_EXPIRY_MS &&
+                                !is_store_member(ctx, &dataset->record.dataset.replicas[i])
+                            ? i
+                            : expired_index;
         bool may_go = dataset->record.dataset.replicas[i].added && has_all_of(dataset, i);
         stand_in = may_go ? i : stand_in;
     }
     begin_draft(&draft, dataset);
-    if (given_up < count) {
-        remove_replica(&draft, given_up);
+    if (expired_index < count) {
+        remove_replica(&draft, expired_index);
     } else if (member_count < dataset->record.dataset.copies) {
         if (now < dataset->followed_ms + SETTLE_MS ||
             !add_replica(ctx, &draft, &(struct hm_name){0}, (uint32_t)(now / 1000))) {
@@ -796,14 +800,14 @@ const char *hm_store_state(const struct hm_store_dataset *dataset)
 }
 
 static void describe_replica(const struct hm_module_ctx *ctx,
-                             const struct hm_store_dataset *dataset, size_t place,
+                             const struct hm_store_dataset *dataset, size_t replica_index,
                              struct hm_buf *out)
 {
-    const struct hm_dataset_replica *replica = &dataset->record.dataset.replicas[place];
-    const struct hm_store_peer *peer = &dataset->peers[place];
+    const struct hm_dataset_replica *replica = &dataset->record.dataset.replicas[replica_index];
+    const struct hm_store_peer *peer = &dataset->peers[replica_index];
     struct hm_location location;
     uint64_t now = hm_wall_ms();
-    bool is_own = dataset->files && place == dataset->own;
+    bool is_own = dataset->files && replica_index == dataset->own;
     hm_buf_append_text(out, "{\"node\":");
     hm_utf8_put_json(out, replica->name.text, replica->name.size);
     hm_buf_printf(out, ",\"state\":\"%s\"",
@@ -813,11 +817,11 @@ static void describe_replica(const struct hm_module_ctx *ctx,
                   : dataset->files && !peer->caught_up_ms ? hm_status_text(HM_NOT_READY)
                                                           : "ready");
     if (dataset->files) {
-        uint64_t last_contact = is_own ? now : contact_ms(dataset, place);
+        uint64_t last_contact = is_own ? now : contact_ms(dataset, replica_index);
         hm_buf_printf(out,
                       ",\"latest_write_ms\":%llu,\"delay_ms\":%llu,\"response_ms\":%.3f,"
                       "\"errors\":%.4f,\"last_contact_ms\":%llu",
-                      (unsigned long long)HM_STORE_MS(latest_of(dataset, place).wrote),
+                      (unsigned long long)HM_STORE_MS(latest_of(dataset, replica_index).wrote),
                       (unsigned long long)(now > last_contact + DELAY_MS ? now - last_contact : 0),
                       peer->response_us / 1e3, peer->errors / 1e6,
                       (unsigned long long)last_contact);

@@ -55,21 +55,22 @@ static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_sto
 #define KEYED                                                                                  \
     "SELECT key, fields(cells) FROM kept WHERE key >= ? AND key > ? AND key < ? AND ends > ? " \
     "ORDER BY "
-#define PLACE         "ifnull(fields(cells, ?1), -9e999)"
-#define COUNTER_OF(n) "((SELECT " PLACE " FROM kept WHERE key = " n " AND ends > ?4), " n ")"
-#define PLACED                                                                                    \
-    "SELECT key, (SELECT fields(cells) FROM kept WHERE key = list.key) FROM (SELECT key FROM "    \
-    "(SELECT key, " PLACE " AS place FROM kept WHERE key >= ?2 AND key < ?3 AND ends > ?4 LIMIT " \
-    "-1) WHERE (?5 = '' OR (place, key) > " COUNTER_OF(                                           \
-        "?5") ") AND (?6 = '' OR (place, key) < " COUNTER_OF("?6") ") ORDER BY "
+#define SORT_VALUE     "ifnull(fields(cells, ?1), -9e999)"
+#define SORT_KEY_OF(n) "((SELECT " SORT_VALUE " FROM kept WHERE key = " n " AND ends > ?4), " n ")"
+#define SORTED_ROWS                                                                            \
+    "SELECT key, (SELECT fields(cells) FROM kept WHERE key = list.key) FROM (SELECT key FROM " \
+    "(SELECT key, " SORT_VALUE                                                                 \
+    " AS place FROM kept WHERE key >= ?2 AND key < ?3 AND ends > ?4 LIMIT "                    \
+    "-1) WHERE (?5 = '' OR (place, key) > " SORT_KEY_OF(                                       \
+        "?5") ") AND (?6 = '' OR (place, key) < " SORT_KEY_OF("?6") ") ORDER BY "
     int64_t max_rows = hm_min(read->max_count ? read->max_count : UINT32_MAX, ANSWER_ROWS_MAX);
     hm_buf_append(end, read->key.data, read->key.size);
     hm_put_u8(end, 0xff); /* 0xff sorts after all UTF-8 text */
     if (read->by.size) {
         hm_row_quote(read->by, by);
         return hm_store_sql(file,
-                            read->last ? PLACED "place DESC, key DESC LIMIT ?7) AS list"
-                                       : PLACED "place, key LIMIT ?7) AS list",
+                            read->last ? SORTED_ROWS "place DESC, key DESC LIMIT ?7) AS list"
+                                       : SORTED_ROWS "place, key LIMIT ?7) AS list",
                             "tttitti", hm_buf_view(by), read->key, hm_buf_view(end), now_ms,
                             read->after, read->before, max_rows);
     }

@@ -141,10 +141,10 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
 }
 
 /* Updates a peer's moving averages, which cover about ten responses. */
-static void update_peer_averages(struct hm_store_dataset *dataset, size_t place, bool answered,
-                                 hm_ms took_ms)
+static void update_peer_averages(struct hm_store_dataset *dataset, size_t replica_index,
+                                 bool answered, hm_ms took_ms)
 {
-    struct hm_store_peer *peer = &dataset->peers[place];
+    struct hm_store_peer *peer = &dataset->peers[replica_index];
     uint32_t error = answered ? 0 : 1000000;
     peer->errors += (uint32_t)(((int64_t)error - peer->errors) / 10);
     if (answered) {

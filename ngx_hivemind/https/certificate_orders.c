@@ -282,7 +282,7 @@ void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out)
     if (!read_account(https, &key) && key.size == 0) {
         return;
     }
-    for (size_t place = 0; (record = hm_https_next(https, ON, &place, &zone));) {
+    for (size_t cursor = 0; (record = hm_https_next(https, ON, &cursor, &zone));) {
         hm_buf_printf(out, "%.*s ", HM_TEXT(record->value));
     }
     hm_buf_printf(out, "\n%.*s", HM_TEXT(key));
@@ -293,8 +293,8 @@ static void foresee_orders(const struct hm_https *https, uint64_t token, struct 
 {
     HM_LOCAL(hm_buf, names);
     struct hm_bytes site;
-    for (size_t place = 0;
-         names.size < NAMES_BYTES && hm_https_next(https, HM_HTTPS_VHOST, &place, &site);) {
+    for (size_t cursor = 0;
+         names.size < NAMES_BYTES && hm_https_next(https, HM_HTTPS_VHOST, &cursor, &site);) {
         if (is_for(zone, site) && !(is_wildcard(site) && is_wildcard(zone))) {
             hm_buf_printf(&names, "\n  %.*s%s", HM_TEXT(site),
                           is_wildcard(site) && !hm_https_find(https, ON, site)
@@ -370,8 +370,8 @@ void hm_orders_switch(struct hm_https *https, const struct hm_role_request *requ
                                  "to replace one now, run `hivemind https renew SITE`)"
                                : "");
         struct hm_bytes other;
-        for (size_t place = 0; is_off && !zone.size && count < ZONES_MAX &&
-                               hm_https_next(https, ON, &place, &other);) {
+        for (size_t cursor = 0; is_off && !zone.size && count < ZONES_MAX &&
+                                hm_https_next(https, ON, &cursor, &other);) {
             changes[count++] = hm_https_change(ON, other, url, &arena);
         }
         if (count == ZONES_MAX) {
@@ -665,7 +665,7 @@ static void forget_site(const struct hm_https *https)
     struct hm_bytes site;
     struct hm_name service;
     unsigned count;
-    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
+    for (size_t cursor = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &cursor, &site));) {
         HM_LOCAL(hm_arena, arena);
         HM_LOCAL(hm_buf, words);
         hm_ms retention_ms =
@@ -703,10 +703,10 @@ static void claim_order(struct hm_https *https)
     }
     const char *kind = HM_HTTPS_VHOST;
     order->next = HM_NEVER;
-    for (size_t place = 0; (record = hm_https_next(https, kind, &place, &site)) || !*kind;) {
+    for (size_t cursor = 0; (record = hm_https_next(https, kind, &cursor, &site)) || !*kind;) {
         if (!record) { /* continue with the wildcards after the virtual hosts */
             kind = ON;
-            place = 0;
+            cursor = 0;
             continue;
         }
         if (is_wildcard(site) != (*kind != 0) || is_covered(https, site) ||

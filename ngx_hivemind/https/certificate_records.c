@@ -49,18 +49,18 @@ const struct hm_module_record *hm_https_find(const struct hm_https *https, const
 }
 
 const struct hm_module_record *hm_https_next(const struct hm_https *https, const char *kind,
-                                             size_t *place, struct hm_bytes *name)
+                                             size_t *cursor, struct hm_bytes *name)
 {
     const struct hm_records *records = hm_module_records(https->ctx);
     struct hm_name scope = hm_name_of(*kind ? SCOPE : HM_SCOPE_VHOSTS);
     struct hm_bytes begin = hm_bytes_of_text(kind);
     /* Seek from the kind without its trailing space, because a name may be empty. */
     struct hm_bytes before = {begin.data, begin.size - (*kind != 0)};
-    *place = *place ? *place : hm_module_records_after(records, &scope, before);
+    *cursor = *cursor ? *cursor : hm_module_records_after(records, &scope, before);
     const struct hm_module_record *record;
     do { /* skip upper-case keys: only an attacker writes them, and no command can address them */
-        record = hm_module_record_at(records, &scope, (*place)++);
-    } while (record && HM_FIND(record->key.data, record->key.size, letter, isupper(*letter)));
+        record = hm_module_record_at(records, &scope, (*cursor)++);
+    } while (record && HM_FIND(record->key.data, record->key.size, character, isupper(*character)));
     if (!record || !hm_bytes_has_prefix(record->key, begin)) {
         return NULL;
     }
@@ -146,8 +146,8 @@ static void append_challenges(const struct hm_module_record *record, size_t byte
 static void delete_stale_challenge(const struct hm_https *https)
 {
     const struct hm_module_record *record;
-    for (size_t place = 0;
-         (record = hm_role_next_record(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, &place));) {
+    for (size_t cursor = 0;
+         (record = hm_role_next_record(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, &cursor));) {
         if (!hm_orders_is_running(hm_https_find(https, HM_HTTPS_ORDER, record->key))) {
             (void)hm_role_write(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, record->key, record->index,
                                 (struct hm_bytes){0}, WRITE_MS);
@@ -164,13 +164,14 @@ static void show_proofs(const struct hm_https *https)
     HM_LOCAL(hm_buf, route);
     const struct hm_module_record *record;
     struct hm_route_key key;
-    for (size_t place = 0;
-         (record = hm_role_next_record(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, &place));) {
+    for (size_t cursor = 0;
+         (record = hm_role_next_record(https->ctx, HM_HTTPS_CHALLENGES_SCOPE, &cursor));) {
         if (!hm_shared_secret_is_exposed(&https->secret, record)) {
             append_challenges(record, TEXT_BYTES_MAX, &proofs);
         }
     }
-    for (size_t place = 0; (record = hm_role_next_record(https->ctx, REMOTE_CHALLENGES, &place));) {
+    for (size_t cursor = 0;
+         (record = hm_role_next_record(https->ctx, REMOTE_CHALLENGES, &cursor));) {
         append_challenges(record, TEXT_BYTES_MAX / 2, &proofs);
     }
     if (proofs.size < TEXT_BYTES_MAX &&
@@ -245,7 +246,8 @@ static void show_sites(struct hm_https *https, const struct hm_table_reading *re
             hm_writer_remove(https->writer, &key);
         }
     }
-    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_SITE, &place, &site));) {
+    for (size_t record_cursor = 0;
+         (record = hm_https_next(https, HM_HTTPS_SITE, &record_cursor, &site));) {
         show_site(https, site, record);
         latest = hm_max(latest, record->index);
     }
@@ -329,7 +331,7 @@ void hm_https_write(struct hm_https *https, uint64_t token, struct hm_module_cha
 bool hm_https_has_room(const struct hm_https *https, size_t more)
 {
     struct hm_bytes site;
-    for (size_t place = 0; more && hm_https_next(https, HM_HTTPS_SITE, &place, &site); more++) {
+    for (size_t cursor = 0; more && hm_https_next(https, HM_HTTPS_SITE, &cursor, &site); more++) {
     }
     return more <= HM_CERTIFICATES_MAX;
 }
@@ -582,13 +584,13 @@ static bool misses_added(const struct hm_shared_secret *has, const struct hm_mod
     const struct hm_module_record *record;
     struct hm_bytes site;
     bool misses = false;
-    for (size_t place = 0;
-         !misses && (record = hm_https_next(&https, HM_HTTPS_SITE, &place, &site));) {
+    for (size_t cursor = 0;
+         !misses && (record = hm_https_next(&https, HM_HTTPS_SITE, &cursor, &site));) {
         HM_LOCAL_KEY(text);
         misses = !hm_https_find(&https, HM_HTTPS_ORDER, site) &&
                  !hm_https_open(&https, record->value, &text);
     }
-    for (size_t place = 0; (record = hm_https_next(&https, HM_HTTPS_ON, &place, &site));) {
+    for (size_t cursor = 0; (record = hm_https_next(&https, HM_HTTPS_ON, &cursor, &site));) {
         HM_LOCAL_KEY(binding);
         misses = misses || !hm_orders_read_binding(&https, record->value, &binding);
     }

@@ -81,7 +81,7 @@ const struct hm_module_record *hm_https_find(const struct hm_https *https, const
                                              struct hm_bytes name);
 /* Iterates over the records of a kind. Start with *place = 0. Returns NULL at the end. */
 const struct hm_module_record *hm_https_next(const struct hm_https *https, const char *kind,
-                                             size_t *place, struct hm_bytes *name);
+                                             size_t *cursor, struct hm_bytes *name);
 /* Builds a record change in `arena`. An empty value deletes the record. */
 struct hm_module_change hm_https_change(const char *kind, struct hm_bytes name,
                                         struct hm_bytes value, struct hm_arena *arena);

@@ -63,7 +63,7 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
     struct hm_bytes site;
     unsigned count;
     json_auto_t *list = json_array();
-    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_SITE, &place, &site));) {
+    for (size_t cursor = 0; (record = hm_https_next(https, HM_HTTPS_SITE, &cursor, &site));) {
         HM_LOCAL(hm_buf, state);
         bool read = hm_https_read_sealed(https, record->value, &details);
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
@@ -80,7 +80,7 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
                   : hm_orders_miss_program(https, site) ? install
                                                         : add);
     }
-    for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
+    for (size_t cursor = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &cursor, &site));) {
         HM_LOCAL(hm_buf, state);
         /* An order whose authority is unreachable or untrusted has time 0 and counts no failure. */
         bool is_silent = hm_orders_read(record->value, &count, &state) == 0;
@@ -88,7 +88,7 @@ void hm_https_report_states(const struct hm_https *https, uint64_t token)
             list_site(list, site, "", 0, &state, count <= 1 && !is_silent ? "" : again);
         }
     }
-    for (size_t place = 0; hm_https_next(https, HM_HTTPS_VHOST, &place, &site);) {
+    for (size_t cursor = 0; hm_https_next(https, HM_HTTPS_VHOST, &cursor, &site);) {
         HM_LOCAL(hm_buf, state);
         bool misses = hm_orders_miss_program(https, site);
         hm_buf_append_text(&state, misses

@@ -26,21 +26,21 @@ static void add_number(uint64_t *number, uint64_t more)
 
 /* Claims a slot whose key was `had`. Returns false if another worker won the race. If the worker
  * dies in this function, only this slot is lost. */
-static bool claim_slot(struct hm_endpoint_count *place, uint64_t had, uint64_t key,
+static bool claim_slot(struct hm_endpoint_count *slot, uint64_t had, uint64_t key,
                        const struct hm_name *service, const struct hm_addr *addr, hm_ms now)
 {
-    if (!__atomic_compare_exchange_n(&place->key, &had, CHANGING, false, __ATOMIC_ACQ_REL,
+    if (!__atomic_compare_exchange_n(&slot->key, &had, CHANGING, false, __ATOMIC_ACQ_REL,
                                      __ATOMIC_RELAXED)) {
         return false;
     }
     /* A reader that sees any of the following stores must also see that the key has changed. */
     __atomic_thread_fence(__ATOMIC_RELEASE);
-    place->service = *service;
-    place->addr = *addr;
-    place->used_at = now;
-    place->requests = place->errors = place->time_ms = 0;
-    place->averaged = place->response_us = place->errors_ppm = 0;
-    __atomic_store_n(&place->key, key, __ATOMIC_RELEASE);
+    slot->service = *service;
+    slot->addr = *addr;
+    slot->used_at = now;
+    slot->requests = slot->errors = slot->time_ms = 0;
+    slot->averaged = slot->response_us = slot->errors_ppm = 0;
+    __atomic_store_n(&slot->key, key, __ATOMIC_RELEASE);
     return true;
 }
 
@@ -50,18 +50,18 @@ struct hm_endpoint_count *hm_endpoint_counts_find(struct hm_endpoint_counts *cou
 {
     uint64_t both = hash ^ hm_hash_addr(addr), key = both > CHANGING ? both : ~both;
     for (uint32_t i = 0; i < WINDOW; i++) {
-        struct hm_endpoint_count *place = &counts->places[(key + i) % HM_ENDPOINT_SLOTS];
-        if (load_number(&place->key) == key) {
-            return place;
+        struct hm_endpoint_count *slot = &counts->slots[(key + i) % HM_ENDPOINT_SLOTS];
+        if (load_number(&slot->key) == key) {
+            return slot;
         }
     }
     for (uint32_t i = 0; i < WINDOW; i++) {
-        struct hm_endpoint_count *place = &counts->places[(key + i) % HM_ENDPOINT_SLOTS];
-        uint64_t had = load_number(&place->key);
-        bool idle = had > CHANGING && now - load_number(&place->used_at) > HM_ENDPOINT_IDLE_MS &&
-                    now > load_number(&place->used_at);
-        if ((had == FREE || idle) && claim_slot(place, had, key, service, addr, now)) {
-            return place;
+        struct hm_endpoint_count *slot = &counts->slots[(key + i) % HM_ENDPOINT_SLOTS];
+        uint64_t had = load_number(&slot->key);
+        bool idle = had > CHANGING && now - load_number(&slot->used_at) > HM_ENDPOINT_IDLE_MS &&
+                    now > load_number(&slot->used_at);
+        if ((had == FREE || idle) && claim_slot(slot, had, key, service, addr, now)) {
+            return slot;
         }
     }
     return &counts->others;
@@ -85,7 +85,7 @@ static uint64_t moving_average(uint64_t mean, uint64_t value, uint64_t count)
     return mean - mean / count + value / count;
 }
 
-void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoint_count *place,
+void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoint_count *slot,
                             hm_ms now, uint64_t time_ms, uint64_t response_ms, bool failed)
 {
     uint32_t step = 0;
@@ -93,15 +93,15 @@ void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoin
         step++;
     }
     /* Concurrent updates can lose a sample. */
-    uint32_t age = hm_endpoint_count_age(place, now);
-    place->averaged = hm_min((place->averaged >> age) + 1, 64);
-    place->response_us =
-        moving_average(place->response_us >> age, response_ms * 1000, place->averaged);
-    place->errors_ppm = moving_average(place->errors_ppm, failed ? 1000000 : 0, place->averaged);
-    __atomic_store_n(&place->used_at, now, __ATOMIC_RELAXED);
-    add_number(&place->requests, 1);
-    add_number(&place->errors, failed);
-    add_number(&place->time_ms, time_ms);
+    uint32_t age = hm_endpoint_count_age(slot, now);
+    slot->averaged = hm_min((slot->averaged >> age) + 1, 64);
+    slot->response_us =
+        moving_average(slot->response_us >> age, response_ms * 1000, slot->averaged);
+    slot->errors_ppm = moving_average(slot->errors_ppm, failed ? 1000000 : 0, slot->averaged);
+    __atomic_store_n(&slot->used_at, now, __ATOMIC_RELAXED);
+    add_number(&slot->requests, 1);
+    add_number(&slot->errors, failed);
+    add_number(&slot->time_ms, time_ms);
     add_number(&counts->times[step], 1);
     add_number(&counts->time_ms, time_ms);
 }
@@ -139,11 +139,11 @@ static void add_metrics(struct hm_metrics *metrics, const struct hm_endpoint_cou
 static bool sum_up(const struct hm_endpoint_counts *counts, size_t at,
                    struct hm_endpoint_count *sum)
 {
-    uint64_t key = load_number(&counts->places[at].key);
-    *sum = counts->places[at];
+    uint64_t key = load_number(&counts->slots[at].key);
+    *sum = counts->slots[at];
     /* Completes the copy before the key is read again. Pairs with the fence in claim_slot. */
     __atomic_thread_fence(__ATOMIC_ACQUIRE);
-    if (key <= CHANGING || load_number(&counts->places[at].key) != key) {
+    if (key <= CHANGING || load_number(&counts->slots[at].key) != key) {
         return false;
     }
     bool seen = false;
@@ -151,13 +151,13 @@ static bool sum_up(const struct hm_endpoint_counts *counts, size_t at,
         size_t other = (key + i) % HM_ENDPOINT_SLOTS;
         if (other == at) {
             seen = true;
-        } else if (load_number(&counts->places[other].key) == key) {
+        } else if (load_number(&counts->slots[other].key) == key) {
             if (!seen) {
                 return false;
             }
-            sum->requests += counts->places[other].requests;
-            sum->errors += counts->places[other].errors;
-            sum->time_ms += counts->places[other].time_ms;
+            sum->requests += counts->slots[other].requests;
+            sum->errors += counts->slots[other].errors;
+            sum->time_ms += counts->slots[other].time_ms;
         }
     }
     return true;

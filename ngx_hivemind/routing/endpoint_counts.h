@@ -31,7 +31,7 @@ struct hm_endpoint_count {
 
 /* A zeroed struct is valid and empty. */
 struct hm_endpoint_counts {
-    struct hm_endpoint_count places[HM_ENDPOINT_SLOTS];
+    struct hm_endpoint_count slots[HM_ENDPOINT_SLOTS];
     struct hm_endpoint_count others; /* total for endpoints without a slot */
     uint64_t times[HM_RESPONSE_TIME_STEPS + 1];
     uint64_t time_ms;
@@ -52,8 +52,8 @@ struct hm_endpoint_counts {
 struct hm_endpoint_count *hm_endpoint_counts_find(struct hm_endpoint_counts *counts,
                                                   const struct hm_name *service, uint64_t hash,
                                                   const struct hm_addr *addr, hm_ms now);
-/* Records a finished request in `place`, with its total time and its time to first byte. */
-void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoint_count *place,
+/* Records a finished request in `slot`, with its total time and its time to first byte. */
+void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoint_count *slot,
                             hm_ms now, uint64_t time_ms, uint64_t response_ms, bool failed);
 /* Returns the number of half-lives by which the averages have decayed since the last request. */
 uint32_t hm_endpoint_count_age(const struct hm_endpoint_count *count, hm_ms now);

@@ -218,8 +218,8 @@ static bool choose_last_responder(struct choice *choice)
 
 uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint)
 {
-    uint64_t place = hm_hash(endpoint->addr.port, hm_name_bytes(&endpoint->host));
-    return place << 16 | (uint16_t)hm_hash_addr(&endpoint->addr) | 1;
+    uint64_t endpoint_hash = hm_hash(endpoint->addr.port, hm_name_bytes(&endpoint->host));
+    return endpoint_hash << 16 | (uint16_t)hm_hash_addr(&endpoint->addr) | 1;
 }
 
 /* Chooses the sticky endpoint, even if it is draining or its host is suspected. Only connection

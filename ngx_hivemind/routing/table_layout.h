@@ -3,7 +3,8 @@
 
 #include "ngx_hivemind/routing/table.h"
 
-/* Routes and indexes are aligned to this many bytes. A `place` is an offset in units of it. */
+/* Routes and indexes are aligned to this many bytes. A `unit_offset` is an offset in units of it.
+ */
 #define UNIT         64u
 #define HEADER_BYTES 4096u
 
@@ -20,7 +21,7 @@ struct hm_table_header {
     uint64_t ruled;
 };
 
-/* A slot of the index: the upper half of the key's hash, and the place of the route. */
+/* A slot of the index: the upper half of the key's hash, and the offset of the route. */
 #define SLOT_FREE 0u
 /* Marks the slot of a removed route; no route has offset 1, which is in the header. */
 #define SLOT_GONE 1u
@@ -30,12 +31,12 @@ static inline struct hm_table_header *header_of(const struct hm_table *table)
     return (struct hm_table_header *)(void *)table->map;
 }
 
-static inline uint64_t slot_of(uint64_t hash, uint64_t place)
+static inline uint64_t slot_of(uint64_t hash, uint64_t unit_offset)
 {
-    return hash >> 32 << 32 | place;
+    return hash >> 32 << 32 | unit_offset;
 }
 
-/* The slots of the current index, or NULL when its place is invalid. */
+/* The slots of the current index, or NULL when its offset is invalid. */
 uint64_t *hm_table_slots(const struct hm_table *table, uint64_t *count);
 /* Opens the route of a slot. False: the slot has none, or an invalid one. */
 HM_MUST_USE bool hm_table_route(const struct hm_table *table, uint64_t slot, struct hm_route *out);

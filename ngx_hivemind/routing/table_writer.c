@@ -23,9 +23,9 @@ static unsigned class_of(uint64_t bytes)
     return class;
 }
 
-static void add_free_block(struct hm_free_blocks *places, uint64_t place)
+static void add_free_block(struct hm_free_blocks *free_blocks, uint64_t unit_offset)
 {
-    HM_APPEND(places->items, places->count) = (uint32_t)place;
+    HM_APPEND(free_blocks->items, free_blocks->count) = (uint32_t)unit_offset;
 }
 
 /* Releases the memory of removed routes for new ones. The counter `reuses` is raised first: a
@@ -55,12 +55,12 @@ static uint64_t allocate_free_block(struct hm_writer *writer, unsigned class)
     if (from == HM_WRITER_CLASSES) {
         return 0;
     }
-    uint64_t place = writer->free[from].items[--writer->free[from].count];
+    uint64_t unit_offset = writer->free[from].items[--writer->free[from].count];
     while (from > class) {
         from--;
-        add_free_block(&writer->free[from], place + (1ull << from));
+        add_free_block(&writer->free[from], unit_offset + (1ull << from));
     }
-    return place;
+    return unit_offset;
 }
 
 /* Allocates the memory now, so that a later write cannot fail with SIGBUS. */
@@ -81,9 +81,9 @@ static uint64_t allocate_new_block(struct hm_writer *writer, unsigned class)
         }
         __atomic_store_n(&header->size, size, __ATOMIC_RELEASE);
     }
-    uint64_t place = writer->end / UNIT;
+    uint64_t unit_offset = writer->end / UNIT;
     writer->end = end;
-    return place;
+    return unit_offset;
 }
 
 /* Allocates `bytes`. Returns the place in units; 0: no memory. */
@@ -96,30 +96,30 @@ static uint64_t allocate_block(struct hm_writer *writer, uint64_t bytes)
     if (writer->free[class].count == 0 && writer->freed[class].count > 0) {
         reuse_freed(writer);
     }
-    uint64_t place = allocate_free_block(writer, class);
-    place = place ? place : allocate_new_block(writer, class);
-    if (place == 0) {
+    uint64_t unit_offset = allocate_free_block(writer, class);
+    unit_offset = unit_offset ? unit_offset : allocate_new_block(writer, class);
+    if (unit_offset == 0) {
         reuse_freed(writer);
-        place = allocate_free_block(writer, class);
+        unit_offset = allocate_free_block(writer, class);
     }
-    return place;
+    return unit_offset;
 }
 
-static void free_block(struct hm_writer *writer, uint64_t place, uint64_t bytes)
+static void free_block(struct hm_writer *writer, uint64_t unit_offset, uint64_t bytes)
 {
-    add_free_block(&writer->freed[class_of(bytes)], place);
+    add_free_block(&writer->freed[class_of(bytes)], unit_offset);
 }
 
 /* ---- memory state after the previous writer ---- */
 
 struct extent {
-    uint64_t place, units;
+    uint64_t unit_offset, units;
 };
 
 static int compare_extents(const void *a, const void *b)
 {
     const struct extent *first = a, *second = b;
-    return first->place < second->place ? -1 : first->place > second->place;
+    return first->unit_offset < second->unit_offset ? -1 : first->unit_offset > second->unit_offset;
 }
 
 /* Adds the memory between two places in use to the freed one. */
@@ -142,7 +142,7 @@ static void find_memory(struct hm_writer *writer)
     HM_ASSERT(slots);
     HM_AUTO_FREE struct extent *used = hm_alloc(count + 1, sizeof *used);
     size_t used_count = 1, ruled = 0;
-    used[0].place = (uint64_t)((const uint8_t *)slots - writer->table->map) / UNIT;
+    used[0].unit_offset = (uint64_t)((const uint8_t *)slots - writer->table->map) / UNIT;
     used[0].units = 1ull << class_of(count * sizeof *slots);
     for (uint64_t i = 0; i < count; i++) {
         struct hm_route route;
@@ -151,7 +151,7 @@ static void find_memory(struct hm_writer *writer)
             hm_table_route(writer->table, slots[i], &route)) {
             writer->routes++;
             ruled += hm_route_rules(&route).size > 0;
-            used[used_count].place = slots[i] & UINT32_MAX;
+            used[used_count].unit_offset = slots[i] & UINT32_MAX;
             used[used_count++].units = 1ull << class_of(route.size);
         }
     }
@@ -159,8 +159,8 @@ static void find_memory(struct hm_writer *writer)
     HM_SORT(used, used_count, compare_extents);
     uint64_t at = HEADER_BYTES / UNIT;
     for (size_t i = 0; i < used_count; i++) {
-        free_gap(writer, at, used[i].place);
-        at = used[i].place + used[i].units;
+        free_gap(writer, at, used[i].unit_offset);
+        at = used[i].unit_offset + used[i].units;
     }
     writer->end = at * UNIT;
 }
@@ -234,11 +234,11 @@ static bool renew_index(struct hm_writer *writer)
     while ((1ull << log) < writer->routes * 2 + 2) {
         log++;
     }
-    uint64_t bytes = sizeof *old << log, place = allocate_block(writer, bytes);
-    if (place == 0) {
+    uint64_t bytes = sizeof *old << log, unit_offset = allocate_block(writer, bytes);
+    if (unit_offset == 0) {
         return false;
     }
-    uint64_t *slots = (uint64_t *)(void *)(writer->table->map + place * UNIT);
+    uint64_t *slots = (uint64_t *)(void *)(writer->table->map + unit_offset * UNIT);
     memset(slots, 0, bytes);
     for (uint64_t i = 0; i < count; i++) {
         struct hm_route route;
@@ -250,7 +250,7 @@ static bool renew_index(struct hm_writer *writer)
         }
     }
     uint64_t old_block = (uint64_t)((const uint8_t *)old - writer->table->map) / UNIT;
-    __atomic_store_n(&header_of(writer->table)->index, place << 8 | log, __ATOMIC_RELEASE);
+    __atomic_store_n(&header_of(writer->table)->index, unit_offset << 8 | log, __ATOMIC_RELEASE);
     free_block(writer, old_block, count * sizeof *old);
     writer->taken = writer->routes;
     return true;
@@ -274,29 +274,29 @@ static uint64_t *new_slot(struct hm_writer *writer, uint64_t hash)
 
 static uint64_t write_route(struct hm_writer *writer, struct hm_bytes route)
 {
-    uint64_t place = allocate_block(writer, route.size);
-    if (place) {
-        memcpy(writer->table->map + place * UNIT, route.data, route.size);
+    uint64_t unit_offset = allocate_block(writer, route.size);
+    if (unit_offset) {
+        memcpy(writer->table->map + unit_offset * UNIT, route.data, route.size);
     }
-    return place;
+    return unit_offset;
 }
 
 static enum hm_status replace_route(struct hm_writer *writer, uint64_t *at,
                                     const struct hm_route *old, uint64_t hash,
                                     struct hm_bytes route)
 {
-    uint64_t old_block = *at & UINT32_MAX, place = write_route(writer, route);
-    if (place == 0 && class_of(route.size) > class_of(old->size)) {
+    uint64_t old_block = *at & UINT32_MAX, unit_offset = write_route(writer, route);
+    if (unit_offset == 0 && class_of(route.size) > class_of(old->size)) {
         return HM_FULL;
     }
     free_block(writer, old_block, old->size);
-    if (place == 0) {
+    if (unit_offset == 0) {
         /* Reuse the memory of the old route. For an instant readers find neither. */
         set_slot(writer, at, SLOT_GONE);
-        place = write_route(writer, route);
-        HM_ASSERT(place);
+        unit_offset = write_route(writer, route);
+        HM_ASSERT(unit_offset);
     }
-    set_slot(writer, at, slot_of(hash, place));
+    set_slot(writer, at, slot_of(hash, unit_offset));
     return HM_OK;
 }
 
@@ -320,12 +320,13 @@ enum hm_status hm_writer_put(struct hm_writer *writer, struct hm_bytes bytes)
             return status;
         }
     } else {
-        uint64_t *slot = new_slot(writer, key.hash), place = slot ? write_route(writer, bytes) : 0;
-        if (place == 0) {
+        uint64_t *slot = new_slot(writer, key.hash),
+                 unit_offset = slot ? write_route(writer, bytes) : 0;
+        if (unit_offset == 0) {
             count_ruled(writer, -has_rules);
             return HM_FULL;
         }
-        set_slot(writer, slot, slot_of(key.hash, place));
+        set_slot(writer, slot, slot_of(key.hash, unit_offset));
         writer->taken++;
         writer->routes++;
     }

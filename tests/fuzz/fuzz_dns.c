@@ -122,7 +122,7 @@ static void put_own_records(struct hm_dns_zone *zone)
     }
 }
 
-static void place_filters(void)
+static void install_filters(void)
 {
     static const struct hm_conf_key key = {.name = "filters",
                                            .type = HM_CONF_MAP,
@@ -192,7 +192,7 @@ static void found(bool compact)
     hm_dnssec_served_sign(&served);
 }
 
-static void place_keys(void)
+static void install_keys(void)
 {
     keys = hm_dns_tsig_keys_new(1); /* key of the seed `signed` in dns.tar, which gets BADTIME */
     keys->keys[0] = (struct hm_dns_tsig_key){.name = name_of("kkk.test"), .secret_size = 40};
@@ -261,8 +261,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             found(compact);
             maps[compact] = map;
         }
-        place_keys();
-        place_filters();
+        install_keys();
+        install_filters();
     }
     struct hm_bytes query = {data, size};
     for (int round = 0; round < 4; round++) {

@@ -15,26 +15,26 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define IS_REPAIRED 1u
 
-struct place {
+struct fixture {
     struct hm_table table;
     struct hm_writer writer;
     struct hm_table_file file;
 };
 
-static void open_place(struct place *place, const char *path)
+static void open_fixture(struct fixture *fixture, const char *path)
 {
-    *place = (struct place){.file.path = path};
-    enum hm_status status = hm_table_create(&place->table);
+    *fixture = (struct fixture){.file.path = path};
+    enum hm_status status = hm_table_create(&fixture->table);
     HM_ASSERT(status == HM_OK);
-    status = hm_writer_open(&place->writer, &place->table);
+    status = hm_writer_open(&fixture->writer, &fixture->table);
     HM_ASSERT(status == HM_OK);
 }
 
-static void close_place(struct place *place)
+static void close_fixture(struct fixture *fixture)
 {
-    hm_table_file_close(&place->file);
-    hm_writer_close(&place->writer);
-    hm_table_close(&place->table);
+    hm_table_file_close(&fixture->file);
+    hm_writer_close(&fixture->writer);
+    hm_table_close(&fixture->table);
 }
 
 static void put_sum(uint8_t *at, size_t size)
@@ -95,7 +95,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static char path[64];
     struct hm_buf content = {0};
-    struct place read, again;
+    struct fixture read, again;
     if (size < 5) {
         return 0;
     }
@@ -104,8 +104,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     HM_ASSERT(fd >= 0 && write(fd, content.data, content.size) == (ssize_t)content.size);
     close(fd);
-    open_place(&read, path);
-    open_place(&again, path);
+    open_fixture(&read, path);
+    open_fixture(&again, path);
     (void)!hm_table_file_read(&read.file, &read.writer);
     hm_table_file_collect(&read.file, &read.writer);
     enum hm_status status = hm_table_file_write(&read.file);
@@ -113,8 +113,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     status = hm_table_file_read(&again.file, &again.writer);
     HM_ASSERT(status == HM_OK);
     HM_ASSERT(check_routes(&read.table, &again.table) == check_routes(&again.table, &read.table));
-    close_place(&again);
-    close_place(&read);
+    close_fixture(&again);
+    close_fixture(&read);
     unlink(path);
     hm_buf_fini(&content);
     return 0;

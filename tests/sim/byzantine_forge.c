@@ -292,7 +292,7 @@ static struct hm_message generate_message(struct forgery *forgery)
 
 /* Appends an endorsement of the frame's key: by the attacker's token, by its daemon, or by a root
  * key that is not the cluster's. */
-static void put_letter(struct forgery *forgery, struct hm_buf *out)
+static void put_endorsement(struct forgery *forgery, struct hm_buf *out)
 {
     const struct attacker *attacker = forgery->attacker;
     if (attacker->kind != ATTACKER_KEY_HOLDER && sim_chance(forgery->world, 500)) {
@@ -327,7 +327,7 @@ static enum hm_message_kind put_message(struct forgery *forgery, struct hm_buf *
     }
     hm_message_encode(out, &message);
     if (message.kind == HM_MSG_join) {
-        put_letter(forgery, out);
+        put_endorsement(forgery, out);
     } else if (message.kind == HM_MSG_role_call && sim_chance(world, 300)) {
         hm_message_encode(out, &HM_MSG(call_origin, .requester = forgery->subject->id));
     }

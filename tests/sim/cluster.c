@@ -166,7 +166,7 @@ static void send(struct cluster_node *node, const struct hm_io_action *action)
         attacker_capture(node->cluster->attacker, action->bytes);
     }
     const struct cluster_lite *lite = lite_at(node->cluster, to);
-    if (lite && action->addr.ip[2] != lite->place) {
+    if (lite && action->addr.ip[2] != lite->subnet) {
         return; /* the lite host has changed its address */
     }
     struct hm_buf bytes = {0};

@@ -154,20 +154,21 @@ static void check_held(struct cluster_node *node)
 
 /* Checks that exactly the hosts with a committed config have an address record, and that the record
  * matches the member. */
-static void check_places(struct cluster_node *node, const struct hm_view *view)
+static void check_host_addresses(struct cluster_node *node, const struct hm_view *view)
 {
     struct hm_range hosts = hm_records_range(&view->records, HM_SCOPE_HOSTS);
-    struct hm_range places = hm_records_range(&view->records, HM_SCOPE_HOST_ADDRESSES);
-    bool right = hosts.end - hosts.first == places.end - places.first;
+    struct hm_range address_records = hm_records_range(&view->records, HM_SCOPE_HOST_ADDRESSES);
+    bool right = hosts.end - hosts.first == address_records.end - address_records.first;
     for (size_t i = hosts.first; i < hosts.end && right; i++) {
         const struct hm_bytes key = view->records.items[i]->key;
         struct hm_id id;
-        struct hm_host_address place;
+        struct hm_host_address host_address;
         right = hm_id_parse((const char *)key.data, key.size, &id) &&
-                hm_view_host_address(view, &id, &place);
+                hm_view_host_address(view, &id, &host_address);
         const struct hm_member *member = right ? hm_members_find(&view->members, &id) : NULL;
-        right = right && (!member || (!place.braked && hm_name_equal(&place.name, &member->name) &&
-                                      hm_addr_equal(&place.addr, &member->addr)));
+        right = right && (!member || (!host_address.braked &&
+                                      hm_name_equal(&host_address.name, &member->name) &&
+                                      hm_addr_equal(&host_address.addr, &member->addr)));
     }
     if (!right) {
         sim_fail(&node->cluster->world, "%s: places of hosts that are not theirs at index %llu",
@@ -201,7 +202,7 @@ static void check_control(struct cluster_node *node, const struct hm_view *view)
     if (hm_node_generation(node->node) != cluster->generation) {
         return; /* a node of an old generation may diverge */
     }
-    check_places(node, view);
+    check_host_addresses(node, view);
     note_list(cluster, view);
     accidents_check_view(node, view);
     cluster->details =

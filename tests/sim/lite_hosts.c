@@ -19,7 +19,7 @@ struct hm_addr lite_addr(const struct cluster_lite *lite)
 {
     struct hm_addr addr = {.family = 4, .port = LITE_PORT};
     addr.ip[0] = 10;
-    addr.ip[2] = lite->place;
+    addr.ip[2] = lite->subnet;
     addr.ip[3] = (uint8_t)(lite->slot + 1);
     return addr;
 }
@@ -230,8 +230,8 @@ static void boot_late(void *context, uint64_t starts, struct hm_bytes bytes)
 /* Changes the lite host's address without notifying its process. */
 static void move(struct cluster_lite *lite)
 {
-    lite->place++;
-    sim_trace(&lite->cluster->world, "%s: moves to place %u", lite->name.text, lite->place);
+    lite->subnet++;
+    sim_trace(&lite->cluster->world, "%s: moves to place %u", lite->name.text, lite->subnet);
     changed(lite);
 }
 

@@ -26,7 +26,7 @@ struct cluster_lite {
     uint64_t changes; /* number of changes to its expected state */
     hm_ms changed_at;
     hm_ms wake_at;
-    uint8_t place;       /* third byte of its address, which changes when it moves */
+    uint8_t subnet;      /* third byte of its address, which changes when it moves */
     bool clock_is_wrong; /* its clock is sometimes wrong at startup */
     unsigned services;   /* bit mask */
     uint16_t port;       /* port of all its services; identifies the config */

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#define LAST_WISH_MS                                                             \
+#define LAST_REQUEST_MS                                                          \
     8000 /* requests stop this long after the faults, so that all nodes converge \
           */
 /* An acknowledgment this long after the faults proves that the log has recovered. */
@@ -58,7 +58,7 @@ static void deliver_response(void *context, uint64_t op, struct hm_bytes bytes)
     checker->acked_length = length > checker->acked_length ? length : checker->acked_length;
     sim_trace(&group->world, "client %zu: %s done, length %llu", client->number,
               client->reads ? "read" : "append", (unsigned long long)length);
-    if (group->world.now < group->options.until + LAST_WISH_MS) {
+    if (group->world.now < group->options.until + LAST_REQUEST_MS) {
         sim_after(&group->world, sim_between(&group->world, 1, group->options.pause_max),
                   client_next, client, 0);
     }
@@ -248,7 +248,7 @@ static void administer(void *context, uint64_t number, struct hm_bytes bytes)
         group_pump(leader);
     }
     bool grown = group->checker.member_count >= group->options.nodes;
-    if (group->world.now < group->options.until + LAST_WISH_MS) {
+    if (group->world.now < group->options.until + LAST_REQUEST_MS) {
         sim_after(&group->world, sim_between(&group->world, 20, grown ? 1500 : 100), administer,
                   group, 0);
     }

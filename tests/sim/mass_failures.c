@@ -26,18 +26,18 @@ const char *accident_service(size_t number)
 
 /* ---- the slots of the hosts ---- */
 
-static struct accident_host *place(struct cluster *cluster, size_t slot)
+static struct accident_host *host_in_slot(struct cluster *cluster, size_t slot)
 {
     HM_ASSERT(slot < ACCIDENT_HOSTS_MAX);
     return &cluster->accident.hosts[slot];
 }
 
-static size_t places(const struct cluster *cluster)
+static size_t slot_count(const struct cluster *cluster)
 {
     return cluster->count + cluster->lite_count;
 }
 
-static size_t first_place(const struct cluster *cluster)
+static size_t first_host_slot(const struct cluster *cluster)
 {
     return cluster->control_count + cluster->dns_count;
 }
@@ -64,7 +64,7 @@ static const char *name_at(struct cluster *cluster, size_t slot)
 
 static const char *problem_of_view(struct cluster *cluster, size_t slot, const struct hm_view *view)
 {
-    const struct accident_host *host = place(cluster, slot);
+    const struct accident_host *host = host_in_slot(cluster, slot);
     struct hm_id id = id_at(cluster, slot);
     struct hm_arena arena = {0};
     struct hm_host_state state;
@@ -87,7 +87,7 @@ static const char *problem_of_view(struct cluster *cluster, size_t slot, const s
 static const char *problem_of_catalog(struct cluster *cluster, size_t slot,
                                       const struct hm_catalog *catalog)
 {
-    const struct accident_host *host = place(cluster, slot);
+    const struct accident_host *host = host_in_slot(cluster, slot);
     struct hm_id id = id_at(cluster, slot);
     const struct hm_catalog_host *served = hm_catalog_host(catalog, &id);
     if (host->away && !host->held) {
@@ -103,10 +103,11 @@ static const char *problem_of_catalog(struct cluster *cluster, size_t slot,
 static void check_all(struct cluster *cluster, const char *when)
 {
     struct sim_world *world = &cluster->world;
-    for (size_t i = 0; i < first_place(cluster); i++) {
+    for (size_t i = 0; i < first_host_slot(cluster); i++) {
         const struct cluster_node *node = &cluster->nodes[i];
         const struct hm_catalog *catalog = node->runs ? hm_node_catalog(node->node) : NULL;
-        for (size_t slot = first_place(cluster); node->runs && slot < places(cluster); slot++) {
+        for (size_t slot = first_host_slot(cluster); node->runs && slot < slot_count(cluster);
+             slot++) {
             const char *problem = i < cluster->control_count
                                       ? problem_of_view(cluster, slot, hm_node_view(node->node))
                                       : problem_of_catalog(cluster, slot, catalog);
@@ -134,7 +135,7 @@ static void fall(void *context, uint64_t slot, struct hm_bytes bytes)
         cluster_crash(cluster, (size_t)slot, power);
         sim_net_died(&cluster->net, (size_t)slot, power);
     }
-    place(cluster, (size_t)slot)->away = slot >= first_place(cluster);
+    host_in_slot(cluster, (size_t)slot)->away = slot >= first_host_slot(cluster);
 }
 
 static void come_back(void *context, uint64_t slot, struct hm_bytes bytes)
@@ -147,14 +148,14 @@ static void come_back(void *context, uint64_t slot, struct hm_bytes bytes)
     } else {
         cluster_boot(cluster, (size_t)slot);
     }
-    place(cluster, (size_t)slot)->away = false;
+    host_in_slot(cluster, (size_t)slot)->away = false;
 }
 
 /* Restarts the failed hosts that have `comes_back` set, or all failed hosts. */
 static void bring_back(struct cluster *cluster, bool all)
 {
-    for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
-        if (place(cluster, slot)->away && (all || place(cluster, slot)->comes_back)) {
+    for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
+        if (host_in_slot(cluster, slot)->away && (all || host_in_slot(cluster, slot)->comes_back)) {
             sim_after(&cluster->world, sim_between(&cluster->world, 0, BACK_MS), come_back, cluster,
                       slot);
         }
@@ -165,8 +166,8 @@ static void round_is_over(void *context, uint64_t number, struct hm_bytes bytes)
 {
     (void)bytes;
     struct cluster *cluster = context;
-    for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
-        place(cluster, slot)->held = false;
+    for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
+        host_in_slot(cluster, slot)->held = false;
     }
     cluster->accident.over++;
     check_all(cluster, "when the brake has let go");
@@ -197,16 +198,16 @@ static void expect(struct cluster *cluster, bool together)
     size_t falling = 0;
     size_t all[ACCIDENT_SERVICES] = {0};
     size_t lost[ACCIDENT_SERVICES] = {0};
-    for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
-        falling += place(cluster, slot)->falls;
+    for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
+        falling += host_in_slot(cluster, slot)->falls;
         for (size_t i = 0; i < ACCIDENT_SERVICES; i++) {
             bool has = services_of(cluster, slot) >> i & 1;
             all[i] += has;
-            lost[i] += has && place(cluster, slot)->falls;
+            lost[i] += has && host_in_slot(cluster, slot)->falls;
         }
     }
-    for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
-        struct accident_host *host = place(cluster, slot);
+    for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
+        struct accident_host *host = host_in_slot(cluster, slot);
         for (size_t i = 0; i < ACCIDENT_SERVICES; i++) {
             bool has = services_of(cluster, slot) >> i & 1;
             host->held |= host->falls && together && falling >= 3 && has && 2 * lost[i] > all[i];
@@ -224,9 +225,9 @@ static hm_ms fall_together(struct cluster *cluster)
     struct sim_world *world = &cluster->world;
     uint32_t permille = (uint32_t)sim_between(world, 100, 1000);
     hm_ms seen = KILLS_MS + SEEN_MS;
-    for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
-        place(cluster, slot)->falls = sim_chance(world, permille);
-        if (place(cluster, slot)->falls) {
+    for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
+        host_in_slot(cluster, slot)->falls = sim_chance(world, permille);
+        if (host_in_slot(cluster, slot)->falls) {
             sim_after(world, sim_between(world, 0, KILLS_MS), fall, cluster, slot);
         }
     }
@@ -246,8 +247,8 @@ static hm_ms fall_one_by_one(struct cluster *cluster)
 {
     struct sim_world *world = &cluster->world;
     hm_ms at = 0;
-    for (size_t slot = first_place(cluster); slot < cluster->count && at < 3 * GAP_MS; slot++) {
-        place(cluster, slot)->falls = true;
+    for (size_t slot = first_host_slot(cluster); slot < cluster->count && at < 3 * GAP_MS; slot++) {
+        host_in_slot(cluster, slot)->falls = true;
         sim_after(world, at, fall, cluster, slot);
         at += GAP_MS;
     }
@@ -264,9 +265,9 @@ static void start_round(void *context, uint64_t number, struct hm_bytes bytes)
         return;
     }
     bool together = sim_chance(world, 800);
-    for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
-        place(cluster, slot)->falls = false;
-        place(cluster, slot)->comes_back = sim_chance(world, 500);
+    for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
+        host_in_slot(cluster, slot)->falls = false;
+        host_in_slot(cluster, slot)->comes_back = sim_chance(world, 500);
     }
     hm_ms seen = together ? fall_together(cluster) : fall_one_by_one(cluster);
     expect(cluster, together);
@@ -280,7 +281,7 @@ static void start_round(void *context, uint64_t number, struct hm_bytes bytes)
 /* Checks that a live host is never removed, not even because of reports from before its restart. */
 static void check_member(struct cluster *cluster, size_t slot, const struct hm_view *view)
 {
-    struct accident_host *host = place(cluster, slot);
+    struct accident_host *host = host_in_slot(cluster, slot);
     struct hm_id id = id_at(cluster, slot);
     bool member = hm_members_find(&view->members, &id) != NULL;
     if (host->member && !host->away && !member) {
@@ -302,9 +303,9 @@ static void watch(void *context, uint64_t number, struct hm_bytes bytes)
         if (!node->runs || !hm_node_is_leader(node->node)) {
             continue;
         }
-        for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
+        for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
             struct hm_id id = id_at(cluster, slot);
-            uint64_t *known = &place(cluster, slot)->until_ms;
+            uint64_t *known = &host_in_slot(cluster, slot)->until_ms;
             struct hm_braked braked = {0};
             bool held = hm_view_braked(hm_node_view(node->node), &id, &braked);
             if (held && *known && braked.until_ms != *known) {
@@ -355,7 +356,7 @@ void accidents_check_view(struct cluster_node *node, const struct hm_view *view)
 void accidents_start(struct cluster *cluster)
 {
     struct sim_world *world = &cluster->world;
-    for (size_t slot = first_place(cluster); slot < places(cluster); slot++) {
+    for (size_t slot = first_host_slot(cluster); slot < slot_count(cluster); slot++) {
         unsigned services = (unsigned)sim_between(world, 1, (1u << ACCIDENT_SERVICES) - 1);
         struct cluster_lite *lite = lite_at(cluster, slot);
         *(lite ? &lite->services : &cluster->nodes[slot].services) = services;

@@ -108,7 +108,7 @@ static void put_numbers(const struct machine *machine, struct hm_buf *out)
     hm_put_u64(out, machine->time_ms);
     for (size_t i = 0; i < GROUP_CLIENTS_MAX; i++) {
         hm_put_u64(out, machine->last_seq[i]);
-        hm_put_u64(out, machine->place[i]);
+        hm_put_u64(out, machine->value_position[i]);
     }
 }
 
@@ -161,7 +161,7 @@ static enum hm_status machine_get(void *context, struct hm_bytes state)
     machine->time_ms = hm_get_u64(&in);
     for (size_t i = 0; i < GROUP_CLIENTS_MAX; i++) {
         machine->last_seq[i] = hm_get_u64(&in);
-        machine->place[i] = hm_get_u64(&in);
+        machine->value_position[i] = hm_get_u64(&in);
     }
     return is_padding_intact(hm_get_bytes(&in, hm_reader_left(&in))) ? HM_OK : HM_BAD_BYTES;
 }
@@ -183,7 +183,7 @@ static void machine_append(void *context, const struct hm_log_entry *entry, stru
     machine->time_ms = entry->time_ms;
     uint64_t words[3] = {client, entry->seq, machine->time_ms};
     machine->last_seq[client] = entry->seq;
-    machine->place[client] = ++machine->length;
+    machine->value_position[client] = ++machine->length;
     machine->hash = hm_hash(machine->hash, (struct hm_bytes){(uint8_t *)words, sizeof words});
     if (out->index != machine->length) {
         sim_fail(&node->group->world, "node %zu: entry %llu of the log is number %llu of the list",

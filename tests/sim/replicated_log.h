@@ -20,7 +20,7 @@ struct machine {
     uint64_t hash;
     uint64_t time_ms; /* log time; monotonic, regardless of the leaders' wall clocks */
     uint64_t last_seq[GROUP_CLIENTS_MAX];
-    uint64_t place[GROUP_CLIENTS_MAX]; /* position of that value */
+    uint64_t value_position[GROUP_CLIENTS_MAX]; /* position of that value */
 };
 
 struct group;

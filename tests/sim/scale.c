@@ -283,7 +283,7 @@ static void notice(struct scale *scale, uint32_t number, const struct hm_effect 
 {
     struct hm_message message = {.kind = HM_MSG_suspect};
     switch (effect->notice) {
-    case HM_SWIM_DOUBT:
+    case HM_SWIM_PROBE_FAILED:
     case HM_SWIM_SUSPECT:
         message.suspect = (struct hm_suspect){.target = effect->peer.id,
                                               .target_addr = effect->peer.addr,
@@ -770,14 +770,14 @@ void scale_send_stale(struct scale *scale, uint32_t to, uint32_t about)
 {
     struct hm_buf body = {0};
     struct hm_buf bytes = {0};
-    struct hm_feed_position place = hm_feed_current_position(&scale->nodes[to].feed);
+    struct hm_feed_position cursor = hm_feed_current_position(&scale->nodes[to].feed);
     struct hm_message failed = {.kind = HM_MSG_member_failed};
     struct hm_message message = {.kind = HM_MSG_feed_event};
     failed.member_failed.member.id = id_of(about);
     hm_message_encode(&body, &failed);
     message.feed_event.event = (struct hm_event){.index = view_of(scale)->index + 1,
-                                                 .epoch = place.epoch - 1,
-                                                 .members_position = place.position + 1,
+                                                 .epoch = cursor.epoch - 1,
+                                                 .members_position = cursor.position + 1,
                                                  .body = hm_buf_view(&body)};
     hm_message_encode(&bytes, &message);
     file_event(scale, 1, MESSAGE, to, about, hm_buf_view(&bytes));
@@ -846,7 +846,7 @@ void scale_init(struct scale *scale, uint64_t seed, uint32_t count, uint32_t in)
                                                                   .observers = observers,
                                                                   .controls = controls,
                                                                   .member = member});
-    struct hm_feed_position place = {view_of(scale)->epoch, view_of(scale)->members_position};
+    struct hm_feed_position cursor = {view_of(scale)->epoch, view_of(scale)->members_position};
     for (uint32_t i = 0; i < count; i++) {
         struct scale_node *node = &scale->nodes[i];
         uint64_t node_seed = hm_random_u64(&scale->random);
@@ -863,7 +863,7 @@ void scale_init(struct scale *scale, uint64_t seed, uint32_t count, uint32_t in)
         hm_partial_view_init(&node->slice, &(struct hm_partial_view_config){.self = id_of(i)},
                              node_seed);
         if (i < SCALE_CONTROLS) {
-            hm_feed_start(&node->feed, place);
+            hm_feed_start(&node->feed, cursor);
         }
         if (i < in) { /* stagger the starts, so that probes are spread over time */
             scale->now = 1 + hm_random_below(&scale->random, BEGUN_MS);

@@ -32,8 +32,8 @@ static void list_scope(struct hm_module_ctx *ctx, uint64_t token, const char *sc
 {
     HM_LOCAL(hm_buf, all);
     const struct hm_module_record *record;
-    for (size_t place = 0;
-         all.size < (512u << 10) && (record = hm_role_next_record(ctx, scope, &place));) {
+    for (size_t cursor = 0;
+         all.size < (512u << 10) && (record = hm_role_next_record(ctx, scope, &cursor));) {
         hm_wire_put_bytes(&all, record->key);
         hm_wire_put_bytes(&all,
                           (struct hm_bytes){record->value.data, hm_min(record->value.size, 16384)});

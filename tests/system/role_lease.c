@@ -68,14 +68,14 @@ static bool read_record(const struct hm_module_record *record, struct held *out)
 }
 
 /* Returns the next lease in `out`, or false after the last. Start with *place = 0. */
-static bool next_held(const struct hm_module_ctx *ctx, size_t *place, struct held *out)
+static bool next_held(const struct hm_module_ctx *ctx, size_t *cursor, struct held *out)
 {
     const struct hm_records *records = hm_module_records(ctx);
     struct hm_name scope = hm_name_of(SCOPE);
     size_t first = hm_module_records_after(records, &scope, (struct hm_bytes){0});
     const struct hm_module_record *record;
-    while ((record = hm_module_record_at(records, &scope, first + *place))) {
-        (*place)++;
+    while ((record = hm_module_record_at(records, &scope, first + *cursor))) {
+        (*cursor)++;
         if (read_record(record, out)) {
             return true;
         }
@@ -109,7 +109,7 @@ static void end_leases(struct hm_module_ctx *ctx, const struct hm_id *gone)
     if (gone) {
         hm_id_format(gone, id);
     }
-    for (size_t place = 0; next_held(ctx, &place, &held);) {
+    for (size_t cursor = 0; next_held(ctx, &cursor, &held);) {
         uint64_t left = held.ends_ms > now ? held.ends_ms - now : 0;
         if (left == 0 || strcmp(held.holder, id) == 0) {
             write_record(ctx, held.name, held.index, NULL);
@@ -237,7 +237,7 @@ static void reply_with_list(struct hm_module_ctx *ctx, uint64_t token)
     struct hm_buf body = {0};
     struct held held;
     uint64_t now = unix_ms();
-    for (size_t place = 0; next_held(ctx, &place, &held);) {
+    for (size_t cursor = 0; next_held(ctx, &cursor, &held);) {
         hm_buf_printf(&body, "%s{\"name\":\"%.*s\",\"host\":\"%s\",\"left_ms\":%" PRIu64 "}",
                       body.size ? "," : "[", (int)held.name.size, (const char *)held.name.data,
                       held.host, held.ends_ms > now ? held.ends_ms - now : 0);
@@ -288,7 +288,7 @@ static uint64_t count_held(const struct hm_module_ctx *ctx)
 {
     struct held held;
     uint64_t count = 0;
-    for (size_t place = 0; next_held(ctx, &place, &held);) {
+    for (size_t cursor = 0; next_held(ctx, &cursor, &held);) {
         count++;
     }
     return count;

@@ -115,7 +115,7 @@ void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token,
 bool hm_module_authorize_command(struct hm_module_ctx *ctx, const struct hm_role_request *question)
 {
     (void)question;
-    return !ctx->doubts_roles;
+    return !ctx->has_unverified_roles;
 }
 
 void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_reply *reply)

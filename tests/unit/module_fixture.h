@@ -28,12 +28,12 @@ struct hm_module_ctx {
     struct hm_view view;
     struct hm_node_config config;
     struct hm_id id;
-    uint32_t feature;        /* committed level */
-    bool is_owner_request;   /* requests come from root */
-    bool doubts_roles;       /* no control node confirms a requester's roles */
-    struct hm_buf logs;      /* log events with their fields, one per line */
-    struct hm_buf details;   /* key=value, a line each */
-    struct hm_buf published; /* encoded */
+    uint32_t feature;          /* committed level */
+    bool is_owner_request;     /* requests come from root */
+    bool has_unverified_roles; /* no control node confirms a requester's roles */
+    struct hm_buf logs;        /* log events with their fields, one per line */
+    struct hm_buf details;     /* key=value, a line each */
+    struct hm_buf published;   /* encoded */
     hm_rejection_handler *on_rejections;
     uint64_t seq;         /* sequence number of the published config */
     struct hm_buf answer; /* the last answer, printed; "report SEQ ADDR" for a report of a change */

@@ -8,14 +8,14 @@
 #include <cmocka.h>
 
 /* `TEST(name) {..}` defines a test. `TEST(name, set_up, tear_down) {..}` adds cmocka's fixture
- * functions, and `*given` is then the state that set_up has stored. */
+ * functions, and `*test_state` is then the state that set_up has stored. */
 #define TEST(name, ...)                                          \
-    static void name(void **given);                              \
+    static void name(void **test_state);                         \
     __attribute__((constructor)) static void add_##name(void)    \
     {                                                            \
         test_add((struct CMUnitTest){#name, name, __VA_ARGS__}); \
     }                                                            \
-    static void name(void **given __attribute__((unused)))
+    static void name(void **test_state __attribute__((unused)))
 
 void test_add(struct CMUnitTest test);
 

@@ -214,8 +214,8 @@ static void apply_committed(struct hm_catalog *catalog, struct hm_catalog_entry 
 
 /* Sets the brake and suspicion state of a host, and reports its services if the state has
  * changed. */
-static void set_doubts(struct hm_catalog *catalog, struct hm_catalog_entry *entry, bool braked,
-                       hm_ms suspect_until)
+static void set_suspicion(struct hm_catalog *catalog, struct hm_catalog_entry *entry, bool braked,
+                          hm_ms suspect_until)
 {
     bool differs = entry->host.braked != braked || !entry->host.suspect_until != !suspect_until;
     entry->host.braked = braked;
@@ -250,11 +250,11 @@ void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host)
         entry = entry ? entry : hm_host_table_add(&catalog->entries, host);
         entry->seen = true;
         entry->failed_at = member == &was ? entry->failed_at : 0;
-        set_doubts(catalog, entry, member == &was, entry->host.suspect_until);
+        set_suspicion(catalog, entry, member == &was, entry->host.suspect_until);
         update_member(catalog, entry, member);
         apply_committed(catalog, entry);
     } else if (entry && recorded) {
-        set_doubts(catalog, entry, false, entry->host.suspect_until);
+        set_suspicion(catalog, entry, false, entry->host.suspect_until);
     } else if (entry) {
         drop_host(catalog, entry);
     }
@@ -279,8 +279,8 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
     entry->seen = true;
     entry->failed_at = 0;
     entry->host.lease_holder = lite.lease_holder;
-    set_doubts(catalog, entry, hm_view_braked(catalog->view, &lite.id, &braked),
-               entry->host.suspect_until);
+    set_suspicion(catalog, entry, hm_view_braked(catalog->view, &lite.id, &braked),
+                  entry->host.suspect_until);
     update_member(catalog, entry, &like);
     apply_committed(catalog, entry);
 }
@@ -404,7 +404,7 @@ void hm_catalog_suspect(struct hm_catalog *catalog, const struct hm_id *host, hm
 {
     struct hm_catalog_entry *entry = hm_host_table_find(&catalog->entries, host);
     if (entry) {
-        set_doubts(catalog, entry, entry->host.braked, until);
+        set_suspicion(catalog, entry, entry->host.braked, until);
         expire_at(catalog, until);
     }
 }
@@ -466,7 +466,7 @@ void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now)
             continue;
         }
         if (entry->host.suspect_until <= now) {
-            set_doubts(catalog, entry, entry->host.braked, 0);
+            set_suspicion(catalog, entry, entry->host.braked, 0);
         }
         expire_at(catalog, entry->spared_until);
         expire_at(catalog, entry->host.suspect_until);
@@ -539,12 +539,12 @@ static bool is_still_valid(const struct hm_catalog *catalog, const struct hm_cat
            !(member && entry->host.version.boot < member->boot);
 }
 
-void hm_catalog_drop(struct hm_catalog *catalog, bool doubts)
+void hm_catalog_drop(struct hm_catalog *catalog, bool may_be_forged)
 {
     catalog->quiet = true;
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
-        if (doubts ? !is_still_valid(catalog, entry) : entry->pushed.boot == 0) {
+        if (may_be_forged ? !is_still_valid(catalog, entry) : entry->pushed.boot == 0) {
             drop_host(catalog, entry);
         }
     }

@@ -87,9 +87,9 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
 /* Reloads the catalog after the whole view was replaced. */
 void hm_catalog_reload(struct hm_catalog *catalog);
 /* Drops the hosts that have not pushed a config, including their versions. Call this before a
- * reload if the new view does not continue the old view. If `doubts` is true, the old view may
- * have been forged, and a member is retained only if its own key has signed its config. */
-void hm_catalog_drop(struct hm_catalog *catalog, bool doubts);
+ * reload if the new view does not continue the old view. If `may_be_forged` is true, the old view
+ * may have been forged, and a member is retained only if its own key has signed its config. */
+void hm_catalog_drop(struct hm_catalog *catalog, bool may_be_forged);
 /* Starts a grace period for the current hosts, before the view is replaced by a possibly older
  * view from a backup. Hosts that the new view lacks are served until `until`, so that they have
  * time to rejoin, unless an event removes them or their key is revoked. */

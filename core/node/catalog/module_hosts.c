@@ -107,15 +107,15 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
                            struct hm_catalog_host *host, struct hm_held *held, uint64_t *index)
 {
     const struct hm_record *config = hm_records_of(records, HM_SCOPE_HOSTS, key);
-    const struct hm_record *place = hm_records_of(records, HM_SCOPE_HOST_ADDRESSES, key);
+    const struct hm_record *address_record = hm_records_of(records, HM_SCOPE_HOST_ADDRESSES, key);
     HM_LOCAL(hm_arena, arena);
     struct hm_message push;
     struct hm_message message;
-    bool is_decoded =
-        config && place &&
-        hm_message_decode_only(config->value, HM_MSG_push, &arena, &push) == HM_OK &&
-        hm_message_decode_only(place->value, HM_MSG_host_address, &arena, &message) == HM_OK &&
-        hm_packed_config_read(push.push.state.config, held) == HM_OK;
+    bool is_decoded = config && address_record &&
+                      hm_message_decode_only(config->value, HM_MSG_push, &arena, &push) == HM_OK &&
+                      hm_message_decode_only(address_record->value, HM_MSG_host_address, &arena,
+                                             &message) == HM_OK &&
+                      hm_packed_config_read(push.push.state.config, held) == HM_OK;
     if (is_decoded) {
         const struct hm_host_address *stored = &message.host_address;
         *host = (struct hm_catalog_host){.id = push.push.state.host,
@@ -125,7 +125,7 @@ static bool read_committed(const struct hm_records *records, struct hm_bytes key
         /* Filter the addresses by the member's address instead of this node's address, so that
          * all nodes get the same result. */
         hm_catalog_drop_addresses(&held->config, &host->addr);
-        *index = hm_max(config->index, place->index);
+        *index = hm_max(config->index, address_record->index);
     }
     return is_decoded;
 }

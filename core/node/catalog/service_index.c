@@ -40,9 +40,9 @@ static int compare_hosts(const struct hm_catalog_host *a, const struct hm_catalo
 static size_t find_host_index(const struct hm_offer *offer, const struct hm_catalog_host *host,
                               bool *found)
 {
-    size_t place = HM_SEARCH(offer->count, at, compare_hosts(offer->hosts[at], host) < 0);
-    *found = place < offer->count && compare_hosts(offer->hosts[place], host) == 0;
-    return place;
+    size_t index = HM_SEARCH(offer->count, at, compare_hosts(offer->hosts[at], host) < 0);
+    *found = index < offer->count && compare_hosts(offer->hosts[index], host) == 0;
+    return index;
 }
 
 const struct hm_offer *hm_service_index_find(const struct hm_offers *offers,

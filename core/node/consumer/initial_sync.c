@@ -258,11 +258,11 @@ static bool follows_quorum(const struct hm_node *node)
 void hm_initial_sync_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call)
 {
     if (follows_quorum(node) && !hm_permissions_has_rights(node, &from->id)) {
-        struct hm_feed_position place =
+        struct hm_feed_position cursor =
             hm_feed_position_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
-        hm_io_queue_send(
-            node, from,
-            &HM_MSG(records_page, .call = call, .status = HM_DENIED, .state_feed_position = place));
+        hm_io_queue_send(node, from,
+                         &HM_MSG(records_page, .call = call, .status = HM_DENIED,
+                                 .state_feed_position = cursor));
     }
 }
 
@@ -361,28 +361,28 @@ static void handle_last_page(struct hm_node *node)
  *   other forever.
  * - before the position of the cached state, while there is no quorum.
  * After invalid events, or with unverified records, this node's own position is meaningless. */
-static bool is_of_no_use(const struct hm_node *node, struct hm_feed_position place)
+static bool is_of_no_use(const struct hm_node *node, struct hm_feed_position cursor)
 {
     const struct hm_initial_sync *bootstrap = node->initial_sync;
     struct hm_feed_position ours = hm_feed_current_position(&node->feeds[HM_FEED_STATE]);
     bool first = bootstrap->after_scope.size == 0;
-    bool is_left = bootstrap->done && place.epoch < node->view->epoch;
+    bool is_left = bootstrap->done && cursor.epoch < node->view->epoch;
     if (first && node->now < node->strict_until) {
         return false;
     }
     struct hm_feed_position cached_position = {node->view->state_epoch, node->view->state_position};
-    if (!hm_initial_sync_has_reached_quorum(node) && hm_feed_is_ahead(cached_position, place)) {
+    if (!hm_initial_sync_has_reached_quorum(node) && hm_feed_is_ahead(cached_position, cursor)) {
         return true;
     }
     if (first && node->provenance.records == HM_STATE_FROM_PEER &&
         hm_initial_sync_has_reached_quorum(node)) {
-        return hm_feed_is_ahead(bootstrap->floor, place);
+        return hm_feed_is_ahead(bootstrap->floor, cursor);
     }
-    if (hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place)) {
+    if (hm_feed_is_ahead(ours, cursor) || hm_feed_is_ahead(bootstrap->floor, cursor)) {
         return true;
     }
     bool makes_no_progress = bootstrap->behind && !hm_initial_sync_has_reached_quorum(node) &&
-                             !hm_feed_is_ahead(place, ours);
+                             !hm_feed_is_ahead(cursor, ours);
     return first && (is_left || makes_no_progress);
 }
 

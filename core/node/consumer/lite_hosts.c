@@ -29,11 +29,11 @@ void hm_lite_hosts_refresh_candidates(struct hm_node *node)
 
 /* Reads the suspects from SWIM before each use, because SWIM sends no notice when a member
  * recovers that this node no longer monitors. */
-static void refresh_doubts(struct hm_node *node)
+static void refresh_suspects(struct hm_node *node)
 {
     struct hm_id unwell[4 * HM_RINGS_MAX];
     size_t count = hm_swim_unwell(&node->swim, unwell, HM_COUNT(unwell));
-    hm_lite_leases_set_doubts(&node->lite_leases, unwell, count);
+    hm_lite_leases_set_suspects(&node->lite_leases, unwell, count);
 }
 
 void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *request)
@@ -52,7 +52,7 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
                                  .status = HM_NOT_READY,
                                  .reason = hm_bytes_of_text("this node is not a cluster member")));
     } else {
-        refresh_doubts(node);
+        refresh_suspects(node);
         (void)hm_lite_leases_input(&node->lite_leases, node->now, &from, request->message,
                                    request->sender->endorsement);
     }

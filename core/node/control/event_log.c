@@ -140,7 +140,7 @@ static void on_applied(struct hm_node *node, const struct hm_outcome *outcome)
 static void restart_feeds(struct hm_node *node)
 {
     const struct hm_state *state = node->control.state;
-    struct hm_feed_position places[HM_FEED_COUNT] = {
+    struct hm_feed_position cursors[HM_FEED_COUNT] = {
         {node->view->epoch, node->view->members_position},
         {node->view->epoch, node->view->state_position}};
     uint64_t oldest;
@@ -153,14 +153,14 @@ static void restart_feeds(struct hm_node *node)
             break;
         }
         if (event->members_position) {
-            places[HM_FEED_MEMBERS].position = event->members_position - 1;
+            cursors[HM_FEED_MEMBERS].position = event->members_position - 1;
         }
         if (event->state_position) {
-            places[HM_FEED_STATE].position = event->state_position - 1;
+            cursors[HM_FEED_STATE].position = event->state_position - 1;
         }
     }
-    hm_feed_start(&node->feeds[HM_FEED_MEMBERS], places[HM_FEED_MEMBERS]);
-    hm_feed_start(&node->feeds[HM_FEED_STATE], places[HM_FEED_STATE]);
+    hm_feed_start(&node->feeds[HM_FEED_MEMBERS], cursors[HM_FEED_MEMBERS]);
+    hm_feed_start(&node->feeds[HM_FEED_STATE], cursors[HM_FEED_STATE]);
     for (uint64_t i = oldest; i <= newest; i++) {
         publish_event(node, hm_state_event(state, i));
     }

@@ -706,10 +706,10 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         /* An unsigned join can be forged in a member's name, and a digest with missed events can
          * have megabytes. A control node must not just omit those events, because the member
          * would then skip them. */
-        bool is_doubted = !hm_sender_is_signed(request->sender);
+        bool is_unverified = !hm_sender_is_signed(request->sender);
         struct hm_join unchanged = *join;
-        unchanged.reported = is_doubted ? (struct hm_feed_position){0} : join->reported;
-        if (is_doubted && node->is_control) {
+        unchanged.reported = is_unverified ? (struct hm_feed_position){0} : join->reported;
+        if (is_unverified && node->is_control) {
             refuse_join(node, join, HM_NOT_READY,
                         "has a different key for this node ID: restore the node's original "
                         "node.key or move that file away, then restart the node");

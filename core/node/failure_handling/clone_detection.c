@@ -13,37 +13,39 @@
 #define SILENT_MS    1000u /* the time that it takes to declare an unresponsive member failed */
 
 bool hm_clone_detection_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
-                                   uint64_t call, struct hm_former_address *place)
+                                   uint64_t call, struct hm_former_address *former_address)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, &joiner->id);
     if (!member || hm_addr_equal(&member->addr, &joiner->addr)) {
         return true;
     }
-    if (!hm_addr_equal(&member->addr, &place->addr)) {
-        *place = (struct hm_former_address){.addr = member->addr, .until = node->now + SILENT_MS};
+    if (!hm_addr_equal(&member->addr, &former_address->addr)) {
+        *former_address =
+            (struct hm_former_address){.addr = member->addr, .until = node->now + SILENT_MS};
     }
-    if (place->moved || node->now >= place->until) {
+    if (former_address->moved || node->now >= former_address->until) {
         return true;
     }
-    if (node->now >= place->next_at) {
+    if (node->now >= former_address->next_at) {
         struct hm_peer former = {member->id, member->addr};
-        place->call = place->is_claimed ? place->call : call;
-        struct hm_message request = HM_MSG(moved_query, .call = place->call);
-        place->next_at = node->now + QUERY_GAP_MS;
+        former_address->call = former_address->is_claimed ? former_address->call : call;
+        struct hm_message request = HM_MSG(moved_query, .call = former_address->call);
+        former_address->next_at = node->now + QUERY_GAP_MS;
         hm_io_queue_send(node, &former, &request);
     }
     return false;
 }
 
-bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address *place)
+bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address *former_address)
 {
-    if (place->is_claimed) {
+    if (former_address->is_claimed) {
         return true;
     }
-    place->is_claimed = true;
-    place->call = hm_trust_secret_number(node) | UINT64_C(1) << 63; /* no join has such a call id */
-    place->next_at = node->now;
-    place->until = node->now + SILENT_MS;
+    former_address->is_claimed = true;
+    former_address->call =
+        hm_trust_secret_number(node) | UINT64_C(1) << 63; /* no join has such a call id */
+    former_address->next_at = node->now;
+    former_address->until = node->now + SILENT_MS;
     return false;
 }
 

@@ -26,13 +26,13 @@ struct hm_former_address {
 
 /* Returns true if the joiner may take over the membership. While that is undecided, queries the
  * old address when a query is due, and returns false. The caller must then call again at
- * `place->next_at`. */
+ * `former_address->next_at`. */
 bool hm_clone_detection_is_allowed(struct hm_node *node, const struct hm_peer *joiner,
-                                   uint64_t call, struct hm_former_address *place);
+                                   uint64_t call, struct hm_former_address *former_address);
 /* Handles a report that another process runs at the old address. Anyone who knows the join's
  * call id could forge that report, so the query is repeated with a nonce that only the old
  * address receives. Returns true if the report responds to that second query. */
-bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address *place);
+bool hm_clone_detection_is_proved(struct hm_node *node, struct hm_former_address *former_address);
 /* Writes a message that explains that a node is a clone of the node at `original`, and what to
  * do. */
 void hm_clone_detection_text(const struct hm_addr *original, char text[HM_COPY_TEXT_BYTES]);

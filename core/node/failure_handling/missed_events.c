@@ -26,8 +26,8 @@ void hm_missed_events_find(const struct hm_node *node, struct hm_feed_position r
     out->events = hm_arena_alloc(arena, newest + 1 - oldest, sizeof *out->events);
     for (uint64_t i = oldest; i <= newest; i++) {
         const struct hm_event *event = hm_state_event(node->control.state, i);
-        struct hm_feed_position place = {event->epoch, event->members_position};
-        if (place.position == 0 || !hm_feed_is_ahead(place, reported)) {
+        struct hm_feed_position cursor = {event->epoch, event->members_position};
+        if (cursor.position == 0 || !hm_feed_is_ahead(cursor, reported)) {
             continue;
         }
         out->lost -= out->lost > 0;

@@ -21,17 +21,17 @@
 #define IDLE_MS   30000u /* a reader that is idle for this long is considered gone */
 
 /* Shorter timeouts apply if the reader is a control node, which can then try another node. */
-#define LENT_ANSWER_MS 800u
-#define LENT_IDLE_MS   2000u
+#define PEER_ANSWER_MS 800u
+#define PEER_IDLE_MS   2000u
 
-static bool is_lent(const struct hm_node *node, const struct hm_handout *handout)
+static bool is_peer_handout(const struct hm_node *node, const struct hm_handout *handout)
 {
-    return handout == &node->backup->lent;
+    return handout == &node->backup->peer_handout;
 }
 
 static struct hm_handout *handout_of(const struct hm_node *node, const struct hm_call *call)
 {
-    return call->user ? &node->backup->lent : &node->backup->own;
+    return call->user ? &node->backup->peer_handout : &node->backup->own;
 }
 
 /* Replaces the current call with a new call, so that late responses to the old call are ignored. */
@@ -39,7 +39,7 @@ static struct hm_call *renew_call(struct hm_node *node, struct hm_handout *hando
 {
     hm_calls_remove(&node->calls, handout->call);
     struct hm_call *call =
-        hm_calls_add(&node->calls, HM_CALL_BACKUP, is_lent(node, handout), deadline);
+        hm_calls_add(&node->calls, HM_CALL_BACKUP, is_peer_handout(node, handout), deadline);
     handout->call = call->id;
     return call;
 }
@@ -54,7 +54,7 @@ static void drop_handout(struct hm_node *node, struct hm_handout *handout)
 static void free_backup(struct hm_node *node)
 {
     drop_handout(node, &node->backup->own);
-    drop_handout(node, &node->backup->lent);
+    drop_handout(node, &node->backup->peer_handout);
 }
 
 void hm_backup_reader_gone(struct hm_node *node, uint64_t connection)
@@ -143,10 +143,11 @@ static void answer_piece(struct hm_node *node, struct hm_handout *handout, uint6
                                   "had a replica, or delete the log",
                                   missing.text);
     }
-    if (!complete || (is_lent(node, handout) && is_last)) {
+    if (!complete || (is_peer_handout(node, handout) && is_last)) {
         drop_handout(node, handout);
     } else {
-        renew_call(node, handout, node->now + (is_lent(node, handout) ? LENT_IDLE_MS : IDLE_MS));
+        renew_call(node, handout,
+                   node->now + (is_peer_handout(node, handout) ? PEER_IDLE_MS : IDLE_MS));
     }
     if (is_last) {
         hm_buf_fini(&handout->state);
@@ -265,7 +266,7 @@ void hm_backup_on_index_reply(struct hm_node *node, const struct hm_sender *send
 
 static void pump_backup(struct hm_node *node)
 {
-    struct hm_handout *handouts[] = {&node->backup->own, &node->backup->lent};
+    struct hm_handout *handouts[] = {&node->backup->own, &node->backup->peer_handout};
     for (size_t i = 0; i < 2; i++) {
         struct hm_handout *handout = handouts[i];
         const struct hm_participant *participant =
@@ -275,7 +276,8 @@ static void pump_backup(struct hm_node *node)
             take_snapshot(node, handout);
         }
     }
-    hm_node_set_busy(node, HM_ROW_backup, node->backup->own.token || node->backup->lent.token);
+    hm_node_set_busy(node, HM_ROW_backup,
+                     node->backup->own.token || node->backup->peer_handout.token);
 }
 
 /* ---- logs without a local replica ---- */
@@ -380,7 +382,7 @@ void hm_backup_call_expired(struct hm_node *node, const struct hm_call *call)
             "node %s has no replica of log %s and cannot fetch the log from its replicas (%s): %s",
             self, handout->log.name.text, handout->carriers,
             handout->status ? handout->reason : "they do not respond");
-    } else if (is_lent(node, handout)) {
+    } else if (is_peer_handout(node, handout)) {
         /* The requesting node embeds this text in its own message. */
         hm_incoming_answer_status(
             node, handout->token, status,
@@ -413,7 +415,7 @@ static void begin_handout(struct hm_node *node, struct hm_handout *handout,
                                   query->log);
         return;
     }
-    if (!here && is_lent(node, handout)) {
+    if (!here && is_peer_handout(node, handout)) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
                                   "the contacted node has no replica either");
         return;
@@ -427,7 +429,7 @@ static void begin_handout(struct hm_node *node, struct hm_handout *handout,
     hm_node_set_busy(node, HM_ROW_backup, true);
     handout->log.name = log.name;
     handout->fetches = !here;
-    hm_ms wait_ms = is_lent(node, handout) ? LENT_ANSWER_MS : ANSWER_MS;
+    hm_ms wait_ms = is_peer_handout(node, handout) ? PEER_ANSWER_MS : ANSWER_MS;
     struct hm_call *call = renew_call(node, handout, node->now + wait_ms);
     if (here && query->local) {
         take_snapshot(node, handout);
@@ -481,7 +483,7 @@ void hm_backup_on_query(struct hm_node *node, const struct hm_request *request)
                                   "node %s is fenced: use --local to back up its data anyway",
                                   node->config.name.text);
     } else {
-        read_logs(node, is_ours ? &node->backup->own : &node->backup->lent, request);
+        read_logs(node, is_ours ? &node->backup->own : &node->backup->peer_handout, request);
     }
 }
 

@@ -19,14 +19,14 @@ static bool has_all_logs(const struct hm_backup_check *check)
     struct hm_listed_log log;
     size_t at = 0;
     uint32_t found = 1;
-    uint32_t given_up = 0;
+    uint32_t abandoned_count = 0;
     while (hm_log_records_next(records, &at, &arena, &log)) {
         bool is_listed = lists_log(&check->file.head, log.record.id, &log.name);
         found += is_listed;
-        given_up += !is_listed && log.record.id & HM_ROLE_LOG_BIT;
+        abandoned_count += !is_listed && log.record.id & HM_ROLE_LOG_BIT;
     }
     return found == check->file.head.logs_count &&
-           found + given_up == 1 + hm_log_records_count(records);
+           found + abandoned_count == 1 + hm_log_records_count(records);
 }
 
 static bool fits_log(const struct hm_backup_check *check, const struct hm_backup_log *log,

@@ -25,6 +25,6 @@ struct hm_handout {
 
 /* A zeroed struct is a valid initial state. */
 struct hm_backup {
-    struct hm_handout own;  /* for a backup over the control socket */
-    struct hm_handout lent; /* for a control node that has no replica of the log */
+    struct hm_handout own;          /* for a backup over the control socket */
+    struct hm_handout peer_handout; /* for a control node that has no replica of the log */
 };

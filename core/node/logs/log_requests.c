@@ -144,7 +144,7 @@ void hm_log_calls_expired(struct hm_node *node, const struct hm_call *call)
             message.kind != HM_MSG_log_write ? ""
             : hm_named_logs_role_of(&message.log_write.name)
                 ? "; the request may still be applied, so check the result before you retry"
-            : call->request_id.place
+            : call->request_id.slot
                 ? "; the entry may still be committed, so check the log before you append it again"
                 : "; the entry may still be committed. A retry with the same session and seq does "
                   "not create a duplicate");

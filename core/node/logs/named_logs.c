@@ -102,7 +102,7 @@ bool hm_named_logs_use(void *context, uint32_t log, struct hm_participant_config
     struct hm_node *node = context;
     const struct hm_module_ctx *ctx = module_of(node, log);
     out->raft.log = log;
-    out->raft.doubts_disks = true;
+    out->raft.tolerates_disk_rollback = true;
     out->keep = (struct hm_keep){0};
     if (log == 0) {
         out->raft.unwritten_bytes_max = UNWRITTEN_BYTES_MAX;

@@ -50,7 +50,7 @@ static void query_control(struct hm_node *node, uint8_t number, const struct hm_
     struct hm_feed_position *verified = &check->verified;
     const struct hm_feed *feed = &node->feeds[number];
     struct hm_feed_position first = hm_feed_position_at(feed, feed->first_held - 1);
-    if (hm_feed_is_ahead(first, *verified) || hm_feed_is_ahead(*verified, feed->place)) {
+    if (hm_feed_is_ahead(first, *verified) || hm_feed_is_ahead(*verified, feed->cursor)) {
         *verified = first; /* the feed was restarted, or has dropped events */
     }
     /* While this node is ahead, it pulls from its own position, so that only a control node with
@@ -112,7 +112,7 @@ static void tick_checks(struct hm_node *node)
     }
     for (uint8_t i = 0; i < HM_FEED_COUNT && hm_trust_pick_control(node, &control); i++) {
         if (checks->items[i].ahead == 0) {
-            checks->items[i].known = node->feeds[i].place;
+            checks->items[i].known = node->feeds[i].cursor;
         }
         if (is_checked(node, i)) {
             query_control(node, i, &control);
@@ -156,7 +156,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     if (range->after.position <= check->verified.position &&
         hm_feed_is_ahead(end, check->verified)) {
         check->verified = end;
-        if (hm_feed_is_ahead(feed->place, end)) {
+        if (hm_feed_is_ahead(feed->cursor, end)) {
             query_control(node, range->feed, from); /* the events did not fit into one response */
         }
     }

@@ -149,18 +149,18 @@ static void pull_refused_events(struct hm_node *node)
     refused->request_at = refused->forgeries = 0;
     for (uint8_t feed = 0; feed < HM_FEED_COUNT; feed++) {
         struct refused *one = &refused->items[feed];
-        struct hm_feed_position place = hm_feed_current_position(&node->feeds[feed]);
+        struct hm_feed_position cursor = hm_feed_current_position(&node->feeds[feed]);
         if (one->position) {
             refused->request_at =
                 node->now + REQUEST_MS + hm_random_below(&node->random, node->view->total + 1);
         }
-        if (one->position <= place.position) {
+        if (one->position <= cursor.position) {
             one->unanswered_pulls = 0;
         } else if (one->unanswered_pulls++ == REQUESTS) {
             one->unanswered_pulls = 0;
             feed_is_behind(node, feed);
         } else if (hm_trust_pick_control(node, &control)) {
-            hm_io_queue_send(node, &control, &HM_MSG(feed_pull, .feed = feed, .after = place));
+            hm_io_queue_send(node, &control, &HM_MSG(feed_pull, .feed = feed, .after = cursor));
         }
         one->position = 0;
     }

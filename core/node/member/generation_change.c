@@ -17,7 +17,7 @@
 #define QUERY_INTERVAL_MS   500u
 #define ANSWER_RETENTION_MS 60000u /* an isolated node sends another join sooner than this */
 #define WAITING_MS          3000u  /* interval between two joins to `survivor` */
-#define DOUBT_MS            5000u  /* delay after a response without a newer generation */
+#define RECHECK_DELAY_MS    5000u  /* delay after a response without a newer generation */
 
 /* A zeroed struct is a valid initial state. */
 struct hm_generation_change {
@@ -69,7 +69,7 @@ static void request_digest(struct hm_node *node, const struct hm_sender *sender)
             peers[count++] = (struct hm_peer){.addr = node->config.join[at]};
         }
         if (node->now >= following->resolve_at) {
-            following->resolve_at = node->now + DOUBT_MS;
+            following->resolve_at = node->now + RECHECK_DELAY_MS;
             hm_io_queue_add(node, &(struct hm_io_action){.kind = HM_IO_ACTION_RESOLVE});
         }
     }
@@ -252,7 +252,7 @@ bool hm_generation_change_on_admitted(struct hm_node *node, const struct hm_send
     if (digest->status != HM_OK || digest->cluster != node->cluster ||
         number_of(digest->generation) <= number_of(node->generation)) {
         if (requested && digest->generation == node->generation) {
-            following->request_at = node->now + DOUBT_MS;
+            following->request_at = node->now + RECHECK_DELAY_MS;
         }
         return requested;
     }

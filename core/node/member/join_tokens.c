@@ -119,20 +119,20 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
         hm_message_decode_first(submit.submit.request, &arena, &request) == HM_OK &&
         (request.kind == HM_MSG_request_enroll || hm_enroll_unwrap(&request, &arena))) {
         const struct hm_request_enroll *requested = &request.request_enroll;
-        bool given = submitted->status == HM_OK;
+        bool is_enrolled = submitted->status == HM_OK;
         uint32_t token = hm_state_token_id(requested->public_key);
         /* Anyone can send unknown tokens, or resend an expired token, at any rate. Such requests
          * must not flood the log. */
-        enum hm_log_level level = given ? HM_LOG_INFO
+        enum hm_log_level level = is_enrolled ? HM_LOG_INFO
                                   : submitted->status == HM_NOT_FOUND || !is_news(node, token)
                                       ? HM_LOG_DEBUG
                                       : HM_LOG_WARN;
         hm_io_queue_log(node, level,
-                        given ? "cluster key given to a machine with a join token"
-                              : "machine with a join token refused",
+                        is_enrolled ? "cluster key given to a machine with a join token"
+                                    : "machine with a join token refused",
                         "token=%08x name=%s addr=%s%s%.*s%s", token, requested->name.text,
-                        HM_IP_TEXT(&requested->addr), given ? "" : " reason=\"",
-                        HM_TEXT(submitted->reason), given ? "" : "\"");
+                        HM_IP_TEXT(&requested->addr), is_enrolled ? "" : " reason=\"",
+                        HM_TEXT(submitted->reason), is_enrolled ? "" : "\"");
     }
 }
 

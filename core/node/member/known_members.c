@@ -20,7 +20,7 @@
 #define CATCH_UP_MS 3000u
 /* Longer than all hosts need to renew their slices (view_refresh.c). After that, no host relays
  * the invalid events. */
-#define DOUBT_MS 3600000u
+#define DISTRUST_MS 3600000u
 
 /* ---- retained members ---- */
 
@@ -161,9 +161,9 @@ void hm_known_members_apply_digest(struct hm_node *node, const struct hm_joined 
     bool continues_feed = feed->started && !feed->gave_up &&
                           !hm_trust_has_unverified_members(node) &&
                           node->now >= node->strict_until &&
-                          feed->place.epoch == digest->members_feed_position.epoch &&
-                          feed->place.position == digest->members_feed_position.position &&
-                          view->members_position == feed->place.position;
+                          feed->cursor.epoch == digest->members_feed_position.epoch &&
+                          feed->cursor.position == digest->members_feed_position.position &&
+                          view->members_position == feed->cursor.position;
     size_t before_count = view->members.count;
     struct hm_id *before = hm_alloc(before_count, sizeof *before);
     for (size_t i = 0; i < before_count; i++) {
@@ -420,7 +420,7 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     if (!digest->is_complete || node->now < slices->outrun_since + CATCH_UP_MS) {
         return true;
     }
-    node->doubts_until = node->now + DOUBT_MS;
+    node->distrusts_members_until = node->now + DISTRUST_MS;
     hm_io_queue_log(
         node, HM_LOG_WARN, "invalid events of members",
         "reason=\"the control plane has no record of the events: a machine is compromised\" "

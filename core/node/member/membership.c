@@ -190,7 +190,7 @@ static void handle_notice(struct hm_node *node, const struct hm_effect *effect)
     }
     hm_required_roles_schedule_check(node);
     switch (effect->notice) {
-    case HM_SWIM_DOUBT:
+    case HM_SWIM_PROBE_FAILED:
         report_suspicion(node, effect, false);
         break;
     case HM_SWIM_SUSPECT:
@@ -253,11 +253,11 @@ static void note_positions(struct hm_node *node, const struct hm_peer *from,
     if (hm_permissions_reports_members(node, &from->id)) {
         /* A probe can report a false position, and a new slice reloads the whole catalog. A
          * consumer therefore pulls first, and the response shows whether it is too far behind. */
-        struct hm_feed_position place = *members;
+        struct hm_feed_position cursor = *members;
         if (node->consumes && feed->config.leap) {
-            place.position = hm_min(place.position, feed->place.position + feed->config.leap);
+            cursor.position = hm_min(cursor.position, feed->cursor.position + feed->config.leap);
         }
-        hm_feed_note_peer_position(feed, node->now, from, place);
+        hm_feed_note_peer_position(feed, node->now, from, cursor);
     } else if (hm_feed_is_ahead(*members, hm_feed_current_position(feed)) &&
                hm_peers_pick_control(node, 0, &control)) {
         /* The control node responds with its feed positions, or reports that this node is no

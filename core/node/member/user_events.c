@@ -35,20 +35,20 @@ static void note_caught_up(struct hm_node *node)
 
 bool hm_user_events_is_news(struct hm_node *node, const struct hm_event *event)
 {
-    struct hm_feed_position place = {event->epoch, event->members_position};
-    bool news = hm_feed_is_ahead(place, node->user_events->reported);
+    struct hm_feed_position cursor = {event->epoch, event->members_position};
+    bool news = hm_feed_is_ahead(cursor, node->user_events->reported);
     /* A node that follows both feeds can receive an event twice. Only the copy from feed
      * `members` is delivered. */
     if (event->members_position == 0 || !news) {
         return false;
     }
-    node->user_events->reported = place;
+    node->user_events->reported = cursor;
     return !node->is_control || node->caught_up;
 }
 
-void hm_user_events_skip(struct hm_node *node, struct hm_feed_position place)
+void hm_user_events_skip(struct hm_node *node, struct hm_feed_position cursor)
 {
-    node->user_events->reported = place;
+    node->user_events->reported = cursor;
 }
 
 /* ---- submission ---- */

@@ -9,6 +9,6 @@
 bool hm_user_events_is_news(struct hm_node *node, const struct hm_event *event);
 /* Returns the position of the last event of feed `members` that was delivered to the modules. */
 struct hm_feed_position hm_user_events_delivered(const struct hm_node *node);
-/* Marks all events up to `place` as delivered, and all later events as undelivered. */
-void hm_user_events_skip(struct hm_node *node, struct hm_feed_position place);
+/* Marks all events up to `cursor` as delivered, and all later events as undelivered. */
+void hm_user_events_skip(struct hm_node *node, struct hm_feed_position cursor);
 void hm_user_events_on_emit(struct hm_node *node, const struct hm_request *request);

@@ -9,10 +9,10 @@
 #define REFUSE_EVERY_MS 1000u
 
 /* Number of rate limit slots, which are indexed by a hash of peer id and message kind. */
-#define PLACES 256u
+#define PEER_SLOTS 256u
 
 struct hm_refused_peers {
-    hm_ms announce_at[PLACES]; /* earliest time for the next message to the peer */
+    hm_ms announce_at[PEER_SLOTS]; /* earliest time for the next message to the peer */
 };
 
 const struct hm_subsystem hm_subsystem_refused_peers = {.size = sizeof(struct hm_refused_peers)};
@@ -47,7 +47,7 @@ bool hm_generation_may_notify(struct hm_node *node, const struct hm_id *id,
                               enum hm_message_kind kind)
 {
     hm_ms *announce_at =
-        &node->refused_peers->announce_at[hm_hash_id(node->config.seed + kind, id) % PLACES];
+        &node->refused_peers->announce_at[hm_hash_id(node->config.seed + kind, id) % PEER_SLOTS];
     if (node->now < *announce_at) {
         return false;
     }

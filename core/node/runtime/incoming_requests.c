@@ -139,8 +139,8 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_origin *origin)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
-    size_t place = find_index(node, &sender->source);
-    uint16_t *of_address = &requests->of_address[place];
+    size_t index = find_index(node, &sender->source);
+    uint16_t *of_address = &requests->of_address[index];
 
     bool is_counted =
         !hm_addr_is_none(&sender->source) &&
@@ -152,7 +152,7 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
     bool is_greedy = *of_address >= REQUESTS_OF_HOST_MAX ||
                      (of_key && *of_key >= REQUESTS_OF_HOST_MAX) ||
                      requests->count >= REQUESTS_OF_HOSTS_MAX ||
-                     (node->now < requests->second_ends && requests->took_us[place] > SHARE_US);
+                     (node->now < requests->second_ends && requests->took_us[index] > SHARE_US);
     bool floods =
         node->actions.first < node->actions.count && node->actions.bytes.size > 2 * WAITING_BYTES &&
         !hm_addr_is_none(&sender->source) &&
@@ -319,7 +319,7 @@ bool hm_incoming_may_command(struct hm_node *node, uint64_t token, const struct 
                                   "%s", hm_buf_text(&why));
         return false;
     }
-    if (origin && origin->is_doubted) {
+    if (origin && origin->is_unverified) {
         hm_incoming_answer_status(node, token, HM_NOT_READY,
                                   "node %s does not accept commands from other nodes until it has "
                                   "loaded the members and records from a control node",

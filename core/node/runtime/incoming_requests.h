@@ -18,7 +18,7 @@ struct hm_origin {
     uint64_t connection;
     struct hm_peer peer;
     struct hm_id requester; /* the node whose request `peer` forwards; none: `peer` itself */
-    bool is_doubted;        /* the requester's roles in this node's member list are unverified */
+    bool is_unverified;     /* the requester's roles in this node's member list are unverified */
     uint64_t call;          /* the requester's number for the request */
     enum hm_message_kind requested;
     /* A module of this node sent the command. The response is wrapped in a message `answer`. */

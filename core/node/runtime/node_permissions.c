@@ -132,10 +132,10 @@ bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from
 /* Returns true if the id belongs to a lite client. No node may join with such an id. */
 static bool is_lite(const struct hm_node *node, const struct hm_id *id)
 {
-    struct hm_host_address place;
+    struct hm_host_address host_address;
     struct hm_lite lite;
-    return hm_view_host_address(node->view, id, &place) &&
-           hm_view_lite(node->view, &place.name, &lite) && hm_id_equal(&lite.id, id);
+    return hm_view_host_address(node->view, id, &host_address) &&
+           hm_view_lite(node->view, &host_address.name, &lite) && hm_id_equal(&lite.id, id);
 }
 
 enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
@@ -352,7 +352,7 @@ bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *i
 
 bool hm_permissions_reports_members(const struct hm_node *node, const struct hm_id *id)
 {
-    return (!node->carries_state && node->now >= node->doubts_until) ||
+    return (!node->carries_state && node->now >= node->distrusts_members_until) ||
            hm_permissions_has_rights(node, id);
 }
 

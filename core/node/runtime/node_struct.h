@@ -106,7 +106,7 @@ struct hm_node {
      * rejected. */
     enum hm_status refusal;
     /* The node has received invalid membership events; see hm_permissions_reports_members(). */
-    hm_ms doubts_until;
+    hm_ms distrusts_members_until;
     /* The node's replica of the state had, or may have had, invalid events. Until this time, the
      * node accepts events only from control nodes. */
     hm_ms strict_until;

@@ -98,7 +98,7 @@ bool hm_peers_stays_control(const struct hm_node *node, const struct hm_id *id)
 }
 
 /* Returns true if the node is suspected, stopping or failed. Other nodes are then preferred. */
-static bool is_doubtful(const struct hm_node *node, const struct hm_id *id)
+static bool is_suspect_peer(const struct hm_node *node, const struct hm_id *id)
 {
     enum hm_swim_state state = hm_swim_state(&node->swim, id);
     return state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_STOPPING ||
@@ -128,7 +128,7 @@ bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t at
             i < count && attempt == 0 &&
             hm_members_find(&node->view->members, &out->id)->feature < node->config.feature;
         if (!hm_id_equal(&out->id, &node->id) && !is_older &&
-            (i >= 2 * count || !is_doubtful(node, &out->id))) {
+            (i >= 2 * count || !is_suspect_peer(node, &out->id))) {
             return true;
         }
     }
@@ -151,7 +151,7 @@ struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const s
         others.count++;
         bool has_responded = !since || hm_raft_answered_after(raft, &voter->id, since);
         if (hm_id_equal(&voter->id, &node->id) ||
-            (has_responded && !(leaves && is_doubtful(node, &voter->id)))) {
+            (has_responded && !(leaves && is_suspect_peer(node, &voter->id)))) {
             others.available++;
         } else {
             others.missing = member ? member->name : hm_name_of(HM_IP_TEXT(&voter->addr));

@@ -167,8 +167,8 @@ static void reply_with_names(struct hm_module_ctx *ctx, const struct hm_role_req
     struct hm_dns_role_walk role_walk;
     struct hm_dns_list_name static_item, role_item;
     size_t size = 0;
-    walk.place = hm_module_records_after(records, &walk.scope,
-                                         hm_dns_zone_key(&arena, text, parameters->after));
+    walk.next_index = hm_module_records_after(records, &walk.scope,
+                                              hm_dns_zone_key(&arena, text, parameters->after));
     hm_dns_role_walk_begin(&role_walk, records, text, hm_dns_key_zone(parameters->after));
     bool has_static = next_static_item(&walk, &static_item);
     bool has_role = next_role_item(&role_walk, parameters->after, &arena, &role_item);

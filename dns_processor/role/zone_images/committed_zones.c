@@ -359,9 +359,9 @@ bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_co
 static size_t find_zone(const struct hm_dns *dns, const char *name)
 {
     const struct hm_dns_committed_zones *committed = dns->committed_zones;
-    size_t place = hm_dns_zones_index(&dns->zones, name);
+    size_t index = hm_dns_zones_index(&dns->zones, name);
     for (size_t i = 0; i < committed->zone_count; i++) {
-        size_t at = (place + i) % committed->zone_count;
+        size_t at = (index + i) % committed->zone_count;
         if (strcmp(committed->zones[at]->name, name) == 0) {
             return at;
         }
@@ -381,10 +381,10 @@ static void add_zone(struct hm_dns *dns, const char *name)
     HM_APPEND(committed->zones, committed->zone_count) = zone;
 }
 
-static void remove_zone(struct hm_dns_committed_zones *committed, size_t place)
+static void remove_zone(struct hm_dns_committed_zones *committed, size_t index)
 {
-    hm_dns_committed_zone_free(committed->zones[place]);
-    committed->zones[place] = committed->zones[--committed->zone_count];
+    hm_dns_committed_zone_free(committed->zones[index]);
+    committed->zones[index] = committed->zones[--committed->zone_count];
     if (committed->zone_count == 0) {
         hm_committed_hosts_free(committed->hosts.table);
         committed->hosts.table = NULL;
@@ -456,22 +456,22 @@ static void update_needed_zones(struct hm_dns *dns, hm_ms now)
     struct hm_dns_committed_zones *committed = dns->committed_zones;
     committed->next_check_at = HM_NEVER;
     HM_EACH(dns->zones.items, dns->zones.count, named) {
-        size_t place = find_zone(dns, named->name);
+        size_t index = find_zone(dns, named->name);
         bool needed = hm_dns_committed_is_needed(dns, named);
         bool exported = now < named->exported_until && is_composed(named);
         if (exported) {
             committed->next_check_at = hm_min(committed->next_check_at, named->exported_until);
         }
-        if ((needed || exported) && place == committed->zone_count) {
+        if ((needed || exported) && index == committed->zone_count) {
             add_zone(dns, named->name);
             committed->serial = dns->serial;
             committed->publish_at = now + 1;
-        } else if (!needed && !exported && place < committed->zone_count) {
-            remove_zone(committed, place);
+        } else if (!needed && !exported && index < committed->zone_count) {
+            remove_zone(committed, index);
             continue;
         }
-        if (place < committed->zone_count && committed->zones[place]->is_needed != needed) {
-            committed->zones[place]->is_needed = needed;
+        if (index < committed->zone_count && committed->zones[index]->is_needed != needed) {
+            committed->zones[index]->is_needed = needed;
             committed->publish_at = now + 1;
         }
     }

@@ -28,7 +28,7 @@ static const char *const order_keywords[] = {
 struct packing {
     struct hm_dns_blocks *blocks;
     struct hm_buf names;
-    struct hm_buf places;
+    struct hm_buf offsets;
     struct hm_bytes first;
 };
 
@@ -44,14 +44,14 @@ static void end_block(struct packing *packing)
     if (packing->names.size == 0) {
         return;
     }
-    put_u16(&packing->places, packing->places.size / 2);
-    hm_buf_append(&packing->names, packing->places.data, packing->places.size);
+    put_u16(&packing->offsets, packing->offsets.size / 2);
+    hm_buf_append(&packing->names, packing->offsets.data, packing->offsets.size);
     blocks->bytes += packing->names.size;
     blocks->items[blocks->count].first = hm_arena_copy(&blocks->arena, packing->first);
     blocks->items[blocks->count++].value =
         hm_arena_copy(&blocks->arena, hm_buf_view(&packing->names));
     hm_buf_clear(&packing->names);
-    hm_buf_clear(&packing->places);
+    hm_buf_clear(&packing->offsets);
 }
 
 void hm_dns_blocks_pack(const struct hm_dns_content *content, struct hm_dns_blocks *out)
@@ -62,11 +62,11 @@ void hm_dns_blocks_pack(const struct hm_dns_content *content, struct hm_dns_bloc
     out->items = hm_arena_alloc(&out->arena, content->name_count, sizeof *out->items);
     HM_EACH(content->names, content->name_count, name) {
         size_t size = name->name.size + name->records.size + HEAD_BYTES;
-        if (packing.names.size + packing.places.size + size > HM_DNS_BLOCK_BYTES_MAX) {
+        if (packing.names.size + packing.offsets.size + size > HM_DNS_BLOCK_BYTES_MAX) {
             end_block(&packing);
         }
         packing.first = packing.names.size ? packing.first : name->name;
-        put_u16(&packing.places, packing.names.size);
+        put_u16(&packing.offsets, packing.names.size);
         hm_wire_put_bytes(&packing.names, name->name);
         hm_wire_put_bytes(&packing.names, name->records);
         hash = hm_hash(hm_hash(hash, name->name), name->records);
@@ -74,7 +74,7 @@ void hm_dns_blocks_pack(const struct hm_dns_content *content, struct hm_dns_bloc
     end_block(&packing);
     snprintf(out->generation, sizeof out->generation, "%016llx", (unsigned long long)hash);
     hm_buf_fini(&packing.names);
-    hm_buf_fini(&packing.places);
+    hm_buf_fini(&packing.offsets);
 }
 
 void hm_dns_blocks_fini(struct hm_dns_blocks *blocks)
@@ -124,10 +124,10 @@ struct hm_dns_file_option hm_dns_file_option_of(const struct hm_records *records
 
 /* The block at an index, if it belongs to this content; otherwise NULL. */
 static const struct hm_module_record *block_at(const struct hm_records *records, const char *zone,
-                                               const char *generation, size_t place)
+                                               const char *generation, size_t index)
 {
     struct hm_name scope = hm_name_of(HM_DNS_SCOPE_FILES);
-    const struct hm_module_record *at = hm_module_record_at(records, &scope, place);
+    const struct hm_module_record *at = hm_module_record_at(records, &scope, index);
     struct hm_bytes tail;
     bool is_ours = at && hm_dns_zone_tail(at->key, zone, &tail) &&
                    hm_bytes_has_prefix(tail, hm_bytes_of_text(generation));
@@ -169,8 +169,8 @@ static bool find_in_block(struct hm_bytes block, struct hm_bytes name, struct hm
 {
     size_t count;
     struct hm_bytes names = names_of(block, &count);
-    size_t place = HM_SEARCH(count, at, compare_name(names, at, name, value) < 0);
-    return place < count && compare_name(names, place, name, value) == 0;
+    size_t index = HM_SEARCH(count, at, compare_name(names, at, name, value) < 0);
+    return index < count && compare_name(names, index, name, value) == 0;
 }
 
 bool hm_dns_blocks_find(const struct hm_records *records, const char *zone, struct hm_bytes name,
@@ -203,7 +203,7 @@ void hm_dns_blocks_walk_begin(struct hm_dns_blocks_walk *walk, const struct hm_r
     };
     struct hm_bytes before =
         hm_dns_block_key(&arena, zone, walk->option.generation, (struct hm_bytes){0});
-    walk->place = hm_module_records_after(records, &scope, before);
+    walk->next_index = hm_module_records_after(records, &scope, before);
 }
 
 bool hm_dns_blocks_walk_next(struct hm_dns_blocks_walk *walk, struct hm_bytes *name,
@@ -211,7 +211,7 @@ bool hm_dns_blocks_walk_next(struct hm_dns_blocks_walk *walk, struct hm_bytes *n
 {
     while (walk->option.order != HM_DNS_FILE_NONE && !get_name(&walk->block, name, value)) {
         const struct hm_module_record *block =
-            block_at(walk->records, walk->zone, walk->option.generation, walk->place++);
+            block_at(walk->records, walk->zone, walk->option.generation, walk->next_index++);
         if (!block) {
             return false;
         }

@@ -59,7 +59,7 @@ struct hm_dns_blocks_walk {
     const struct hm_records *records;
     const char *zone;
     struct hm_dns_file_option option;
-    size_t place; /* index of the next block */
+    size_t next_index; /* index of the next block */
     struct hm_reader block;
 };
 void hm_dns_blocks_walk_begin(struct hm_dns_blocks_walk *walk, const struct hm_records *records,

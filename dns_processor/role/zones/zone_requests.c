@@ -60,7 +60,7 @@ static void reply_with_zones(struct hm_module_ctx *ctx, const struct hm_role_req
     HM_LOCAL(hm_buf, body);
     struct hm_dns_list list = {.zones = hm_arena_alloc(&arena, ZONES_A_PAGE, sizeof *list.zones)};
     const struct hm_module_record *at;
-    walk.place = hm_module_records_after(records, &walk.scope, after);
+    walk.next_index = hm_module_records_after(records, &walk.scope, after);
     while ((at = hm_dns_walk_next(&walk, NULL))) {
         if (list.zones_count == ZONES_A_PAGE) {
             list.more = true;
@@ -111,7 +111,7 @@ static void reply_with_content(struct hm_dns *dns, const struct hm_role_request 
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_ZONES, NULL);
     json_t *zones = json_object();
     const struct hm_module_record *at;
-    walk.place = hm_module_records_after(records, &walk.scope, after);
+    walk.next_index = hm_module_records_after(records, &walk.scope, after);
     for (size_t i = 0; i < ZONES_A_PAGE && (at = hm_dns_walk_next(&walk, NULL)); i++) {
         HM_LOCAL(hm_arena, arena);
         add_content(dns, hm_dns_text(&arena, at->key), zones);

@@ -32,12 +32,12 @@ static void set_text(struct text *text, const char *value)
 }
 
 static void init_chaos(void *state, const struct hm_conf_node *settings,
-                       const struct hm_dns_filter_environment *place, struct hm_conf_errors *)
+                       const struct hm_dns_filter_environment *environment, struct hm_conf_errors *)
 {
     struct chaos *chaos = state;
     const char *name = hm_conf_text(settings, "name");
     set_text(&chaos->version, hm_conf_text(settings, "version"));
-    set_text(&chaos->name, name ? name : place->node->text);
+    set_text(&chaos->name, name ? name : environment->node->text);
 }
 
 /* The 0 at the end of a string literal is the root label. */

@@ -30,10 +30,11 @@ struct cookies {
 };
 
 static void init_cookies(void *state, const struct hm_conf_node *,
-                         const struct hm_dns_filter_environment *place, struct hm_conf_errors *)
+                         const struct hm_dns_filter_environment *environment,
+                         struct hm_conf_errors *)
 {
     struct cookies *cookies = state;
-    memcpy(cookies->key, place->secret, sizeof cookies->key);
+    memcpy(cookies->key, environment->secret, sizeof cookies->key);
     cookies->key[0] = le64toh(cookies->key[0]);
     cookies->key[1] = le64toh(cookies->key[1]);
 }

@@ -25,31 +25,31 @@ static int request_keys(struct hm_cli *cli, const struct hm_dnssec_import *wante
     struct hm_cli_reply answer;
     hm_buf_reserve(&request,
                    2 * HM_DNS_NAME_TEXT_BYTES); /* avoid a realloc that copies the secret */
-    if (wanted->request.wish == HM_DNSSEC_IMPORT) {
+    if (wanted->request.action == HM_DNSSEC_IMPORT) {
         hm_dnssec_import_write(wanted, &request);
     } else {
         hm_dnssec_request_write(&wanted->request, &request);
     }
-    uint32_t wait_ms = wanted->request.wish == HM_DNSSEC_REPORT ? 0 : hm_cli_timeout_ms(cli);
+    uint32_t wait_ms = wanted->request.action == HM_DNSSEC_REPORT ? 0 : hm_cli_timeout_ms(cli);
     int code = hm_cli_request(cli, HM_DNSSEC_REQUEST, request.data, request.size, wait_ms, &answer);
     sodium_memzero(request.data, request.size);
     if (code == EXIT_OK &&
         !hm_dnssec_state_read((struct hm_bytes){answer.body, answer.size}, state)) {
         code = hm_cli_error(cli, HM_BAD_BYTES,
                             "invalid response from the DNS node: expected the DNSSEC key state");
-    } else if (code == EXIT_OK && wanted->request.wish == HM_DNSSEC_REPORT && *answer.reason &&
+    } else if (code == EXIT_OK && wanted->request.action == HM_DNSSEC_REPORT && *answer.reason &&
                !hm_cli_option(cli, KEY_LOST)) {
         code = hm_cli_error(cli, HM_CONFLICT, "%s", answer.reason);
     }
     return code;
 }
 
-static int request_zone_keys(struct hm_cli *cli, const char *zone, enum hm_dnssec_wish wish,
+static int request_zone_keys(struct hm_cli *cli, const char *zone, enum hm_dnssec_action action,
                              struct hm_dnssec_state *state)
 {
     return request_keys(cli,
                         &(struct hm_dnssec_import){
-                            .request = {.zone = hm_bytes_of_text(zone), .wish = (uint8_t)wish}},
+                            .request = {.zone = hm_bytes_of_text(zone), .action = (uint8_t)action}},
                         state);
 }
 
@@ -230,7 +230,7 @@ static int import_key(struct hm_cli *cli, const char *zone, struct hm_dnssec_sta
     uint8_t secret[HM_DNSSEC_SECRET_BYTES_MAX];
     int code = EXIT_FAILED;
     struct hm_dnssec_import request = {
-        .request = {.zone = hm_bytes_of_text(zone), .wish = HM_DNSSEC_IMPORT}};
+        .request = {.zone = hm_bytes_of_text(zone), .action = HM_DNSSEC_IMPORT}};
     request.secret = (struct hm_bytes){
         secret, hm_dns_command_signing_key(cli, hm_cli_option(cli, KEY_FILE), secret, &code)};
     if (request.secret.size &&

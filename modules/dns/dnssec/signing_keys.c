@@ -83,13 +83,13 @@ static bool is_wanted(const struct hm_dns *dns, const char *zone)
 }
 
 /* The setting `dnssec` of a zone. */
-struct wish {
+struct key_policy {
     enum hm_dnssec_algorithm algorithm; /* the configured algorithm; 0 if unknown to this release */
     uint32_t days; /* maximum age of a key; 0: it is replaced by command only */
     bool compact;  /* compact denial (RFC 9824) */
 };
 
-static struct wish find_wish(const struct hm_dns *dns, const char *zone)
+static struct key_policy find_key_policy(const struct hm_dns *dns, const char *zone)
 {
     struct hm_bytes value = {0};
     char text[OPTION_BYTES_MAX] = "";
@@ -97,13 +97,13 @@ static struct wish find_wish(const struct hm_dns *dns, const char *zone)
     (void)hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_DNSSEC, &value);
     (void)hm_text_copy(value, text, sizeof text);
     const char *algorithm = strtok_r(text, " ", &rest);
-    struct wish wish = {.algorithm =
-                            algorithm ? hm_dnssec_algorithm_find(hm_bytes_of_text(algorithm)) : 0};
+    struct key_policy key_policy = {
+        .algorithm = algorithm ? hm_dnssec_algorithm_find(hm_bytes_of_text(algorithm)) : 0};
     for (const char *word = strtok_r(NULL, " ", &rest); word; word = strtok_r(NULL, " ", &rest)) {
-        wish.compact = wish.compact || strcmp(word, "compact") == 0;
-        wish.days = wish.days ? wish.days : (uint32_t)strtoul(word, NULL, 10);
+        key_policy.compact = key_policy.compact || strcmp(word, "compact") == 0;
+        key_policy.days = key_policy.days ? key_policy.days : (uint32_t)strtoul(word, NULL, 10);
     }
-    return wish;
+    return key_policy;
 }
 
 static bool lacks_library(enum hm_dnssec_algorithm algorithm)
@@ -134,7 +134,7 @@ static bool read_signer(const struct hm_dns *dns, const char *zone,
         .active = hm_dnssec_active(state),
         .parent = hm_dnssec_active(state),
         .time = state->time,
-        .compact = find_wish(dns, zone).compact,
+        .compact = find_key_policy(dns, zone).compact,
     };
     if (state->key_count > 1 &&
         !read_key(dns, zone, hm_dnssec_state_key(state, 1), &out->keys[1])) {
@@ -281,7 +281,7 @@ static bool add_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec
     uint8_t secret[HM_DNSSEC_SECRET_BYTES_MAX];
     struct hm_dnssec_key key;
     enum hm_dnssec_algorithm algorithm =
-        before ? before->algorithm : find_wish(dns, zone).algorithm;
+        before ? before->algorithm : find_key_policy(dns, zone).algorithm;
     struct hm_bytes made = {secret, algorithm ? hm_dnssec_secret_make(algorithm, secret) : 0};
     if (!hm_dnssec_key_read(made, &key)) {
         return false;
@@ -314,7 +314,7 @@ static bool has_local_parent(const struct hm_dns *dns, const char *zone)
 static bool is_old(const struct hm_dns *dns, const char *zone, const struct hm_dnssec_state *state,
                    uint32_t now)
 {
-    uint32_t max_age_days = find_wish(dns, zone).days;
+    uint32_t max_age_days = find_key_policy(dns, zone).days;
     return max_age_days > 0 && state->stage == HM_DNSSEC_STEADY && now > state->since &&
            (now - state->since) / HM_DNSSEC_DAY_S >= max_age_days;
 }
@@ -490,7 +490,7 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
                                  const struct hm_dnssec_state *state)
 {
     struct hm_dnssec_signer signer;
-    if (find_wish(dns, zone).algorithm != state->algorithm) {
+    if (find_key_policy(dns, zone).algorithm != state->algorithm) {
         return NULL;
     }
     bool readable = read_signer(dns, zone, state, &signer) && !signer.lacks_second;
@@ -514,7 +514,7 @@ static void forget_lost_keys(struct hm_dns *dns, const char *zone, struct hm_dns
 {
     struct hm_dnssec_signer signer; /* read separately: this node may not serve the zone */
     bool keeps_first = state->stage == HM_DNSSEC_PUBLISHED &&
-                       find_wish(dns, zone).algorithm == state->algorithm &&
+                       find_key_policy(dns, zone).algorithm == state->algorithm &&
                        (read_signer(dns, zone, state, &signer) || hm_dns_keys_lost(dns));
     hm_wipe(&signer, sizeof signer);
     dns->signing_keys->writes = *state;
@@ -534,7 +534,7 @@ static const char *import_key(struct hm_dns *dns, const char *zone, struct hm_by
     }
     enum hm_dnssec_algorithm algorithm = (enum hm_dnssec_algorithm)key.dnskey[3];
     const char *refused = NULL;
-    if (algorithm != find_wish(dns, zone).algorithm) {
+    if (algorithm != find_key_policy(dns, zone).algorithm) {
         refused =
             "the key's algorithm does not match the zone's settings: set `dnssec: {algorithm: "
             "ecdsap256sha256}` for algorithm 13, or `dnssec: {}` for algorithm 15";
@@ -555,11 +555,11 @@ static const char *start_step(struct hm_dns *dns, const char *zone,
                               const struct hm_dnssec_import *requested,
                               struct hm_dnssec_state *state)
 {
-    unsigned wish = requested->request.wish;
+    unsigned action = requested->request.action;
     if (dns->signing_keys->write) {
         return "another key change is in progress: try again";
     }
-    if (wish == HM_DNSSEC_RESTART) {
+    if (action == HM_DNSSEC_RESTART) {
         const char *found = find_lost_key(dns, zone, state);
         if (found) {
             return found;
@@ -567,11 +567,12 @@ static const char *start_step(struct hm_dns *dns, const char *zone,
         forget_lost_keys(dns, zone, state);
         return NULL;
     }
-    if (!hm_dns_keys_ready(dns) || (wish != HM_DNSSEC_IMPORT && lacks_library(state->algorithm))) {
+    if (!hm_dns_keys_ready(dns) ||
+        (action != HM_DNSSEC_IMPORT && lacks_library(state->algorithm))) {
         return "this DNS node cannot read the keys. Run `hivemind status` on that node for the "
                "reason";
     }
-    if (wish == HM_DNSSEC_ROLL && find_wish(dns, zone).algorithm != state->algorithm) {
+    if (action == HM_DNSSEC_ROLL && find_key_policy(dns, zone).algorithm != state->algorithm) {
         return "the configured algorithm differs from the algorithm of the zone's key, and "
                "changing it requires an unsigned period. Remove the DS record from the parent "
                "zone, wait two days, then run this command with --lost";
@@ -583,10 +584,10 @@ static const char *start_step(struct hm_dns *dns, const char *zone,
                    : "this DNS node's clock differs from the clocks of other nodes. "
                      "Correct the clock, or run this command on another DNS node";
     }
-    if (wish == HM_DNSSEC_IMPORT) {
+    if (action == HM_DNSSEC_IMPORT) {
         return import_key(dns, zone, requested->secret, state);
     }
-    if (wish == HM_DNSSEC_ROLL) {
+    if (action == HM_DNSSEC_ROLL) {
         return add_key(dns, zone, state) ? NULL : "a key rollover is already in progress";
     }
     if (!hm_dnssec_confirm(state, local_seconds())) {
@@ -597,8 +598,8 @@ static const char *start_step(struct hm_dns *dns, const char *zone,
 }
 
 /* Returns the reason why this state's DS record must not be published, or "" if it is safe. */
-static const char *find_doubt(const struct hm_dns *dns, const char *zone,
-                              const struct hm_dnssec_state *state)
+static const char *explain_lost_key(const struct hm_dns *dns, const char *zone,
+                                    const struct hm_dnssec_state *state)
 {
     struct hm_dnssec_signer signer;
     bool is_lost = state->stage == HM_DNSSEC_PENDING && hm_dns_keys_lost(dns) &&
@@ -614,10 +615,10 @@ static void answer_request(struct hm_dns *dns, const struct hm_role_request *req
                            const char *zone, const struct hm_dnssec_import *requested,
                            struct hm_dnssec_state *state)
 {
-    if (requested->request.wish == HM_DNSSEC_REPORT) {
+    if (requested->request.action == HM_DNSSEC_REPORT) {
         reply_with_state(
             dns, request->token, state,
-            &(struct hm_reply){.reason = hm_bytes_of_text(find_doubt(dns, zone, state))});
+            &(struct hm_reply){.reason = hm_bytes_of_text(explain_lost_key(dns, zone, state))});
         return;
     }
     if (!hm_module_authorize_command(dns->ctx, request)) {
@@ -671,7 +672,7 @@ static bool handle_request(struct hm_dns *dns, const struct hm_role_request *req
     }
     if (!(hm_dnssec_request_read(request->body, NULL, &requested.request) ||
           hm_dnssec_import_read(request->body, NULL, &requested)) ||
-        requested.request.wish >= HM_DNSSEC_WISHES) {
+        requested.request.action >= HM_DNSSEC_ACTION_COUNT) {
         hm_dns_reply(dns, request->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
@@ -770,7 +771,7 @@ static void report_status_fields(struct hm_dns *dns)
                 "If all are lost, see: hivemind help keys");
         }
         snprintf(key, sizeof key, "dns.signed.%s", zone);
-        enum hm_dnssec_algorithm wanted = find_wish(dns, zone).algorithm;
+        enum hm_dnssec_algorithm wanted = find_key_policy(dns, zone).algorithm;
         if (lacks_library(known ? state.algorithm : wanted)) {
             hm_module_status_field(
                 dns->ctx, key,

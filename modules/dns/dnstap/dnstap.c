@@ -57,7 +57,7 @@ struct dnstap {
 };
 
 static void init_dnstap(void *state, const struct hm_conf_node *settings,
-                        const struct hm_dns_filter_environment *place,
+                        const struct hm_dns_filter_environment *environment,
                         struct hm_conf_errors *errors)
 {
     struct dnstap *tap = state;
@@ -71,8 +71,8 @@ static void init_dnstap(void *state, const struct hm_conf_node *settings,
                       "the Unix socket path is longer than %zu bytes", PATH_BYTES_MAX);
         return;
     }
-    tap->stream = hm_frame_stream_new(&to, place->threads);
-    tap->node = *place->node;
+    tap->stream = hm_frame_stream_new(&to, environment->threads);
+    tap->node = *environment->node;
     tap->error = EINPROGRESS;
 }
 

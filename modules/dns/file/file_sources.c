@@ -80,13 +80,13 @@ static const struct hm_conf_node *find_file(const struct hm_conf_node *zone,
                                             enum hm_dns_file_order *order,
                                             struct hm_conf_errors *errors)
 {
-    size_t place = 0;
+    size_t index = 0;
     size_t cluster = 0;
     size_t records = 0;
     size_t file = 0;
     const struct hm_conf_node *found = NULL;
     for (const struct hm_conf_node *at = hm_conf_first(zone, "sources"); at; at = at->next) {
-        place++;
+        index++;
         if (at->schema && !hm_conf_is_set(at, "file")) {
             continue; /* a secondary zone has no other sources */
         }
@@ -96,11 +96,11 @@ static const struct hm_conf_node *find_file(const struct hm_conf_node *zone,
                 "sources: a zone can have only one file; use $INCLUDE for additional files");
         } else if (at->schema) {
             found = at;
-            file = place;
+            file = index;
         } else if (strcmp(at->text, "cluster") == 0) {
-            cluster = place;
+            cluster = index;
         } else {
-            records = place;
+            records = index;
         }
     }
     *order = !found           ? HM_DNS_FILE_NONE

@@ -104,13 +104,14 @@ static struct hm_hosts_table *load_table(const char *path, struct hm_buf *error)
 }
 
 static void init_hosts(void *state, const struct hm_conf_node *settings,
-                       const struct hm_dns_filter_environment *place, struct hm_conf_errors *errors)
+                       const struct hm_dns_filter_environment *environment,
+                       struct hm_conf_errors *errors)
 {
     struct hosts *hosts = state;
     HM_LOCAL(hm_buf, error);
     hosts->path = hm_copy_text(hm_conf_text(settings, "file"));
     hosts->ttl_s = (uint32_t)(hm_conf_duration(settings, "ttl") / 1000);
-    hosts->wait_for_readers = place->wait_for_readers;
+    hosts->wait_for_readers = environment->wait_for_readers;
     hosts->loaded = version_of(hosts->path);
     hosts->table = load_table(hosts->path, &error);
     if (!hosts->table) {

@@ -60,7 +60,8 @@ static uint64_t parse_percentage(const char *text)
 }
 
 static void init_log(void *state, const struct hm_conf_node *settings,
-                     const struct hm_dns_filter_environment *place, struct hm_conf_errors *errors)
+                     const struct hm_dns_filter_environment *environment,
+                     struct hm_conf_errors *errors)
 {
     struct log *log = state;
     const struct hm_conf_node *sample = hm_conf_get(settings, "sample");
@@ -69,9 +70,9 @@ static void init_log(void *state, const struct hm_conf_node *settings,
         hm_conf_error(errors, &sample->origin,
                       "sample must be a percentage above 0%% and up to 100%%, such as 1%%");
     }
-    log->threads = place->threads;
-    log->rings = hm_alloc(place->threads, sizeof *log->rings);
-    for (unsigned i = 0; i < place->threads; i++) {
+    log->threads = environment->threads;
+    log->rings = hm_alloc(environment->threads, sizeof *log->rings);
+    for (unsigned i = 0; i < environment->threads; i++) {
         log->rings[i] = hm_alloc(1, sizeof **log->rings);
         log->rings[i]->random = i;
     }

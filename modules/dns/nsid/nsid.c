@@ -15,11 +15,11 @@ const struct hm_conf_schema hm_dns_nsid_schema = {
 #define OPTION 3
 
 static void init_nsid(void *state, const struct hm_conf_node *settings,
-                      const struct hm_dns_filter_environment *place, struct hm_conf_errors *)
+                      const struct hm_dns_filter_environment *environment, struct hm_conf_errors *)
 {
     struct hm_name *name = state;
     const char *text = hm_conf_text(settings, "name");
-    *name = text ? hm_name_of(text) : *place->node;
+    *name = text ? hm_name_of(text) : *environment->node;
 }
 
 static enum hm_dns_filter_action add_nsid(void *state, struct hm_dns_exchange *exchange)

@@ -46,7 +46,7 @@ struct rrl {
 };
 
 static void init_rrl(void *state, const struct hm_conf_node *settings,
-                     const struct hm_dns_filter_environment *place, struct hm_conf_errors *)
+                     const struct hm_dns_filter_environment *environment, struct hm_conf_errors *)
 {
     struct rrl *rrl = state;
     hm_dns_prefixes_init(&rrl->exempt, hm_conf_get(settings, "exempt"));
@@ -54,7 +54,7 @@ static void init_rrl(void *state, const struct hm_conf_node *settings,
     rrl->slip = (uint32_t)hm_conf_integer(settings, "slip");
     rrl->ipv4_bits = (unsigned)hm_conf_integer(settings, "ipv4_bits");
     rrl->ipv6_bits = (unsigned)hm_conf_integer(settings, "ipv6_bits");
-    memcpy(rrl->key, place->secret, sizeof rrl->key);
+    memcpy(rrl->key, environment->secret, sizeof rrl->key);
     rrl->cells = hm_alloc((size_t)ROWS * ROW, sizeof *rrl->cells);
 }
 

@@ -120,10 +120,10 @@ static struct taken *find_entry(struct hm_dns_outgoing_transfers *transfers,
 static void note_transfer(struct hm_dns_outgoing_transfers *transfers, const struct taken *taken)
 {
     HM_SCOPED_LOCK(&transfers->lock);
-    struct taken *place = find_entry(transfers, taken);
-    bool warned = place->warned && place->serial == taken->serial;
-    *place = *taken;
-    place->warned = warned;
+    struct taken *entry = find_entry(transfers, taken);
+    bool warned = entry->warned && entry->serial == taken->serial;
+    *entry = *taken;
+    entry->warned = warned;
 }
 
 /* ---- answers, in any thread ---- */
@@ -163,9 +163,9 @@ static void end_outgoing(struct hm_dns_stream *stream, bool is_complete)
 {
     struct outgoing *outgoing = (struct outgoing *)(void *)stream;
     struct hm_dns_outgoing_transfers *transfers = outgoing->transfers;
-    unsigned place = 0;
-    HM_ASSERT(count_running(transfers, &outgoing->taken.client, &place) > 0);
-    transfers->running[place] = transfers->running[--transfers->running_count];
+    unsigned index = 0;
+    HM_ASSERT(count_running(transfers, &outgoing->taken.client, &index) > 0);
+    transfers->running[index] = transfers->running[--transfers->running_count];
     count_result(transfers, is_complete ? outgoing->result : RESULT_BROKEN);
     if (is_complete) {
         note_transfer(transfers, &outgoing->taken);
@@ -299,9 +299,9 @@ static size_t send_zone(struct hm_dns_outgoing_transfers *transfers,
     const struct hm_dns_client *client = transfer_query->client;
     struct hm_dns_versions versions;
     enum result result;
-    unsigned place;
+    unsigned index;
     if ((client->tcp && (transfers->running_count == RUNNING_MAX ||
-                         count_running(transfers, &client->addr, &place) >= RUNNING_CLIENT_MAX)) ||
+                         count_running(transfers, &client->addr, &index) >= RUNNING_CLIENT_MAX)) ||
         !find_versions(transfers, transfer_query->query, &versions, &result)) {
         return 0;
     }

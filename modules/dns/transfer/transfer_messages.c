@@ -215,12 +215,12 @@ bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
  * with the next name. */
 struct last_name {
     struct hm_bytes name;
-    uint16_t places[HM_DNS_NAME_MAX + 1];
+    uint16_t offsets[HM_DNS_NAME_MAX + 1];
 };
 
-static void note_offset(struct last_name *last, size_t tail, size_t place)
+static void note_offset(struct last_name *last, size_t tail, size_t offset)
 {
-    last->places[tail] = place <= HM_DNS_POINTER_MAX ? (uint16_t)place : 0;
+    last->offsets[tail] = offset <= HM_DNS_POINTER_MAX ? (uint16_t)offset : 0;
 }
 
 static void begin_names(struct last_name *last, const struct hm_dns_query *query)
@@ -238,7 +238,7 @@ static size_t find_shared(const struct last_name *last, struct hm_bytes name)
     size_t at = 0;
     for (; name.data[at] != 0; at += (size_t)name.data[at] + 1) {
         size_t tail = name.size - at;
-        if (tail <= last->name.size && last->places[tail] &&
+        if (tail <= last->name.size && last->offsets[tail] &&
             memcmp(last->name.data + last->name.size - tail, name.data + at, tail) == 0) {
             break;
         }
@@ -250,18 +250,18 @@ static bool put_name(struct hm_dns_reply *reply, struct last_name *last, struct 
 {
     size_t own = find_shared(last, name);
     size_t shared = name.size - own;
-    size_t place = reply->size;
+    size_t offset = reply->size;
     uint8_t pointer[2];
-    hm_dns_put16(pointer, (uint16_t)(HM_DNS_POINTER | last->places[shared]));
+    hm_dns_put16(pointer, (uint16_t)(HM_DNS_POINTER | last->offsets[shared]));
     if (!hm_dns_reply_put(reply, name.data, own) ||
         !(shared > 1 ? hm_dns_reply_put(reply, pointer, sizeof pointer)
                      : hm_dns_reply_put(reply, "", 1))) {
         return false;
     }
     last->name = name;
-    memset(&last->places[shared + 1], 0, (HM_DNS_NAME_MAX - shared) * sizeof *last->places);
+    memset(&last->offsets[shared + 1], 0, (HM_DNS_NAME_MAX - shared) * sizeof *last->offsets);
     for (size_t at = 0; at < own; at += (size_t)name.data[at] + 1) {
-        note_offset(last, name.size - at, place + at);
+        note_offset(last, name.size - at, offset + at);
     }
     return true;
 }

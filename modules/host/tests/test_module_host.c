@@ -383,11 +383,11 @@ TEST(autoscalers_drain_the_host)
             .id = {{i}}, .name = hm_name_of(role->name.text), .roles = role, .roles_count = 1};
         hm_members_put(&ctx.view.members, &member);
         question.from = member.id;
-        ctx.doubts_roles = true;
+        ctx.has_unverified_roles = true;
         ctx.module->role_request(&ctx, &question);
         ctx.module->status(&ctx);
         assert_null(strstr(fixture_text(&ctx.details), "draining"));
-        ctx.doubts_roles = false;
+        ctx.has_unverified_roles = false;
         ctx.module->role_request(&ctx, &question);
         assert_int_equal(strncmp(fixture_text(&ctx.answer), "DENIED", 6) == 0, i == 1);
         ctx.module->status(&ctx);

@@ -185,8 +185,8 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
 {
     const struct hm_module_record *consumer;
     const char *role = secret->kind->role;
-    size_t place = 0, count = 0; /* nodes that have the secret or are fetching it */
-    while ((consumer = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place))) {
+    size_t cursor = 0, count = 0; /* nodes that have the secret or are fetching it */
+    while ((consumer = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &cursor))) {
         count += hm_consumer_is_live(consumer, role);
     }
     if (secret->missing_at && hm_shared_secret_is_exposed(secret, find_fingerprint(secret, ctx))) {

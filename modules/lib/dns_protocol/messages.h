@@ -67,13 +67,13 @@ enum hm_dns_edit_kind {
 /* `hivemind dns ds` and `dns rollover`: a dnssec_request or dnssec_import. The answer has the state
  * of the zone's keys (hm_dnssec_state_read), also after an error. */
 #define HM_DNSSEC_REQUEST 20u
-enum hm_dnssec_wish {
+enum hm_dnssec_action {
     HM_DNSSEC_REPORT,
     HM_DNSSEC_ROLL,    /* replace the key */
     HM_DNSSEC_CONFIRM, /* the parent zone has the DS record of the new key */
     HM_DNSSEC_RESTART, /* the keys are lost: start again with a new one */
     HM_DNSSEC_IMPORT,  /* sign with `secret` from now on, a key from another server */
-    HM_DNSSEC_WISHES
+    HM_DNSSEC_ACTION_COUNT
 };
 
 enum hm_dns_key_action { HM_DNS_KEY_ADD, HM_DNS_KEY_REMOVE, HM_DNS_KEY_LIST, HM_DNS_KEY_SHOW };

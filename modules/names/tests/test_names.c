@@ -642,9 +642,9 @@ TEST(a_snapshot_in_pieces_is_of_when_it_began)
             before = pieces.size;
             change_some(&registry, &random, between);
         } while (names_machine.snapshot_more(&registry.names, &pieces) && round % 10 != 9);
-        bool given_up = round % 10 == 9;
-        assert_int_equal(hm_bytes_equal(hm_buf_view(&then), hm_buf_view(&pieces)), !given_up);
-        assert_int_equal(registry.names.map.past != NULL, given_up);
+        bool is_aborted = round % 10 == 9;
+        assert_int_equal(hm_bytes_equal(hm_buf_view(&then), hm_buf_view(&pieces)), !is_aborted);
+        assert_int_equal(registry.names.map.past != NULL, is_aborted);
         names_machine.snapshot(&registry.names, &now);
         assert_int_equal(hm_bytes_equal(hm_buf_view(&then), hm_buf_view(&now)), between == 0);
         hm_buf_fini(&then);

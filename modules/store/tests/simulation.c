@@ -47,7 +47,7 @@ struct node {
     bool held_by_image[WRITES_MAX];
 };
 
-struct letter {
+struct packet {
     uint64_t at; /* a step number */
     uint8_t to, from;
     uint32_t start, list;
@@ -76,7 +76,7 @@ struct store_world {
     struct follower follower;
     struct hm_random random;
     struct node nodes[REPLICAS];
-    struct letter letters[MESSAGES];
+    struct packet packets[MESSAGES];
     struct written writes[WRITES_MAX];
     size_t write_count;
     uint64_t step;
@@ -291,19 +291,19 @@ static void send_body(struct store_world *world, struct node *from, size_t to, s
     if (!calm && (cut || hm_random_chance(&world->random, 200))) {
         world->totals->lost++;
         if (!is_answer && hm_random_chance(&world->random, 300)) { /* delay it instead */
-            struct letter *letter = world->letters;
-            while (letter < world->letters + MESSAGES && letter->body.size) {
-                letter++;
+            struct packet *packet = world->packets;
+            while (packet < world->packets + MESSAGES && packet->body.size) {
+                packet++;
             }
-            if (letter < world->letters + MESSAGES) {
-                letter->at = world->step +
+            if (packet < world->packets + MESSAGES) {
+                packet->at = world->step +
                              hm_random_between(&world->random, 1,
                                                hm_random_chance(&world->random, 500) ? 10 : 60);
-                letter->to = (uint8_t)to;
-                letter->from = (uint8_t)number_of(world, from);
-                letter->start = node->start;
-                letter->list = world->list;
-                hm_buf_append(&letter->body, body->data, body->size);
+                packet->to = (uint8_t)to;
+                packet->from = (uint8_t)number_of(world, from);
+                packet->start = node->start;
+                packet->list = world->list;
+                hm_buf_append(&packet->body, body->data, body->size);
             }
         }
     } else if (!cut) {
@@ -377,13 +377,13 @@ static void deliver_late(struct store_world *world)
 {
     world->is_late = true;
     for (size_t i = 0; i < MESSAGES; i++) {
-        struct letter *letter = &world->letters[i];
-        if (letter->body.size && (letter->at <= world->step || world->step >= CALM_STEP)) {
-            struct node *node = &world->nodes[letter->to];
-            if (letter->start == node->start && node->listed && !is_offline(world, node)) {
-                receive(world, node, letter->from, hm_buf_view(&letter->body), true);
+        struct packet *packet = &world->packets[i];
+        if (packet->body.size && (packet->at <= world->step || world->step >= CALM_STEP)) {
+            struct node *node = &world->nodes[packet->to];
+            if (packet->start == node->start && node->listed && !is_offline(world, node)) {
+                receive(world, node, packet->from, hm_buf_view(&packet->body), true);
             }
-            hm_buf_fini(&letter->body);
+            hm_buf_fini(&packet->body);
         }
     }
     world->is_late = false;
@@ -839,7 +839,7 @@ static bool sim_store_run(uint64_t seed, bool loud, struct sim_totals *totals, c
         hm_buf_fini(&world->writes[i].row);
     }
     for (size_t i = 0; i < MESSAGES; i++) {
-        hm_buf_fini(&world->letters[i].body);
+        hm_buf_fini(&world->packets[i].body);
     }
     for (size_t i = 0; i < KEYS; i++) {
         hm_buf_fini(&world->follower.rows[i]);

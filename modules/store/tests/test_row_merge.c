@@ -65,17 +65,17 @@ TEST(test_both_readers_agree)
 
 /* There is always a position between two others. Tests three patterns: inserting after the same
  * row, inserting after the newest row, and randomly moving a few rows. */
-TEST(test_places_can_always_be_divided)
+TEST(test_a_position_exists_between_any_two)
 {
     enum { ROWS = 12, ALWAYS_BEHIND_ONE, ALWAYS_BEHIND_THE_LAST, ANY };
     struct hm_random random;
     hm_random_init(&random, 1);
     for (int way = ALWAYS_BEHIND_ONE; way <= ANY; way++) {
         /* The last entry stays empty, meaning no successor. */
-        struct hm_buf places[ROWS + 1] = {{0}};
+        struct hm_buf positions[ROWS + 1] = {{0}};
         for (size_t i = 0; i < ROWS; i++) {
-            struct hm_bytes before = i ? hm_buf_view(&places[i - 1]) : (struct hm_bytes){0};
-            assert_true(hm_list_order_between(before, (struct hm_bytes){0}, &places[i]));
+            struct hm_bytes before = i ? hm_buf_view(&positions[i - 1]) : (struct hm_bytes){0};
+            assert_true(hm_list_order_between(before, (struct hm_bytes){0}, &positions[i]));
         }
         for (size_t i = 0; i < 20000; i++) { /* move row `from` to position `to` */
             size_t from = way == ALWAYS_BEHIND_ONE ? ROWS - 2 : 2;
@@ -84,19 +84,19 @@ TEST(test_places_can_always_be_divided)
                 from = hm_random_below(&random, ROWS);
                 to = hm_random_below(&random, ROWS);
             }
-            struct hm_buf moved = places[from];
-            memmove(&places[from], &places[from + 1], (ROWS - 1 - from) * sizeof *places);
-            memmove(&places[to + 1], &places[to], (ROWS - 1 - to) * sizeof *places);
-            places[to] = (struct hm_buf){0};
-            struct hm_bytes before = to ? hm_buf_view(&places[to - 1]) : (struct hm_bytes){0};
-            struct hm_bytes next = hm_buf_view(&places[to + 1]);
-            assert_true(hm_list_order_between(before, next, &places[to]));
-            assert_true(hm_bytes_compare(before, hm_buf_view(&places[to])) < 0);
-            assert_true(!next.size || hm_bytes_compare(hm_buf_view(&places[to]), next) < 0);
+            struct hm_buf moved = positions[from];
+            memmove(&positions[from], &positions[from + 1], (ROWS - 1 - from) * sizeof *positions);
+            memmove(&positions[to + 1], &positions[to], (ROWS - 1 - to) * sizeof *positions);
+            positions[to] = (struct hm_buf){0};
+            struct hm_bytes before = to ? hm_buf_view(&positions[to - 1]) : (struct hm_bytes){0};
+            struct hm_bytes next = hm_buf_view(&positions[to + 1]);
+            assert_true(hm_list_order_between(before, next, &positions[to]));
+            assert_true(hm_bytes_compare(before, hm_buf_view(&positions[to])) < 0);
+            assert_true(!next.size || hm_bytes_compare(hm_buf_view(&positions[to]), next) < 0);
             hm_buf_fini(&moved);
         }
         for (size_t i = 0; i < ROWS; i++) {
-            hm_buf_fini(&places[i]);
+            hm_buf_fini(&positions[i]);
         }
     }
 }

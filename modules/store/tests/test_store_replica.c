@@ -675,8 +675,8 @@ TEST(test_a_row_in_two_answers)
     end_pair(&pair);
 }
 
-static enum hm_status find_place(struct hm_store_replica *replica, const char *behind,
-                                 char place[static 64])
+static enum hm_status find_position(struct hm_store_replica *replica, const char *behind,
+                                    char position[static 64])
 {
     struct hm_arena arena = {0};
     struct hm_buf why = {0};
@@ -686,16 +686,16 @@ static enum hm_status find_place(struct hm_store_replica *replica, const char *b
     struct hm_store_write write = {.changes = &change, .changes_count = 1};
     enum hm_status status = hm_list_order_set(&replica->file, &write, START_MS, &arena, &why);
     assert_true(status == HM_OK || why.size);
-    snprintf(place, 64, "%.*s", HM_TEXT(change.row));
+    snprintf(position, 64, "%.*s", HM_TEXT(change.row));
     hm_arena_fini(&arena);
     hm_buf_fini(&why);
     return status;
 }
 
 /* Two replicas that insert a row at the same list position generate different sort keys. */
-TEST(test_places_in_a_list)
+TEST(test_positions_in_a_list)
 {
-    char places[2][64];
+    char positions[2][64];
     struct pair pair;
     begin_pair(&pair);
     struct hm_store_replica *replica = &pair.replicas[0];
@@ -703,19 +703,20 @@ TEST(test_places_in_a_list)
                &(struct hm_store_change){.what = HM_STORE_PUT,
                                          .key = hm_bytes_of_text("list:a"),
                                          .row = hm_bytes_of_text("{\"place\":\"B\"}")});
-    assert_int_equal(find_place(replica, "list:a", places[0]), HM_OK);
-    assert_int_equal(find_place(replica, "list:a", places[1]), HM_OK);
-    assert_true(strcmp(places[0], "{\"place\":\"B") > 0 && strcmp(places[0], places[1]) != 0);
-    assert_int_equal(find_place(replica, "", places[0]), HM_OK);
-    assert_true(strcmp(places[0], "{\"place\":\"B") < 0);
-    assert_int_equal(find_place(replica, "list:gone", places[0]), HM_NOT_FOUND);
-    assert_int_equal(find_place(replica, "other:a", places[0]), HM_NOT_FOUND);
+    assert_int_equal(find_position(replica, "list:a", positions[0]), HM_OK);
+    assert_int_equal(find_position(replica, "list:a", positions[1]), HM_OK);
+    assert_true(strcmp(positions[0], "{\"place\":\"B") > 0 &&
+                strcmp(positions[0], positions[1]) != 0);
+    assert_int_equal(find_position(replica, "", positions[0]), HM_OK);
+    assert_true(strcmp(positions[0], "{\"place\":\"B") < 0);
+    assert_int_equal(find_position(replica, "list:gone", positions[0]), HM_NOT_FOUND);
+    assert_int_equal(find_position(replica, "other:a", positions[0]), HM_NOT_FOUND);
     change_row(&pair, 0,
                &(struct hm_store_change){.what = HM_STORE_PUT,
                                          .key = hm_bytes_of_text("list:b"),
                                          .row = hm_bytes_of_text("{\"place\":\"B\"}")});
-    assert_int_equal(find_place(replica, "list:a", places[0]), HM_BAD_ARGUMENT);
-    assert_int_equal(find_place(replica, "list:b", places[0]), HM_OK);
+    assert_int_equal(find_position(replica, "list:a", positions[0]), HM_BAD_ARGUMENT);
+    assert_int_equal(find_position(replica, "list:b", positions[0]), HM_OK);
     for (size_t i = 0; i < 100; i++) {
         char key[16];
         snprintf(key, sizeof key, "list:%zu", i);
@@ -723,7 +724,7 @@ TEST(test_places_in_a_list)
     }
     hm_store_file_limit(&replica->file, 1);
     replica->file.until_us = 0; /* the time limit has expired */
-    assert_int_equal(find_place(replica, "list:a", places[0]), HM_TOO_LARGE);
+    assert_int_equal(find_position(replica, "list:a", positions[0]), HM_TOO_LARGE);
     hm_store_file_limit(&replica->file, 0);
     assert_int_equal(hm_store_replica_commit(replica, START_MS), HM_OK);
 

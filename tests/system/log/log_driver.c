@@ -41,7 +41,7 @@ struct store {
     size_t count;
 };
 
-static size_t place_of(const struct store *store, const char *key)
+static size_t find_key_index(const struct store *store, const char *key)
 {
     size_t i = 0;
     while (i < store->count && strcmp(store->pairs[i].key, key) < 0) {
@@ -52,13 +52,13 @@ static size_t place_of(const struct store *store, const char *key)
 
 static const char *find(const struct store *store, const char *key)
 {
-    size_t i = place_of(store, key);
+    size_t i = find_key_index(store, key);
     return i < store->count && strcmp(store->pairs[i].key, key) == 0 ? store->pairs[i].value : NULL;
 }
 
 static void put(struct store *store, const char *key, const char *value)
 {
-    size_t i = place_of(store, key);
+    size_t i = find_key_index(store, key);
     if (i < store->count && strcmp(store->pairs[i].key, key) == 0) {
         free(store->pairs[i].value);
         store->pairs[i].value = strdup(value);

@@ -65,13 +65,13 @@ static const struct site_verb {
 static enum hm_status add(struct client *client, char *line)
 {
     char verb[16] = "", name[256] = "", second[64] = "", state[16] = "", host[64] = "";
-    char place[64] = "";
+    char location[64] = "";
     unsigned weight = 0;
     size_t slot = 0;
     struct hm_name service;
     struct hm_table_endpoint endpoint = {0};
     sscanf(line, "%15s %255s %63s %u %15s %63s %63s", verb, name, second, &weight, state, host,
-           place);
+           location);
     const struct site_verb *site =
         HM_FIND(site_verbs, HM_COUNT(site_verbs), one, strcmp(one->verb, verb) == 0);
     if (site) {
@@ -91,7 +91,7 @@ static enum hm_status add(struct client *client, char *line)
     }
     endpoint.weight = weight;
     endpoint.host = hm_name_of(host);
-    endpoint.is_located = hm_location_read(place, &endpoint.location);
+    endpoint.is_located = hm_location_read(location, &endpoint.location);
     endpoint.failing = strcmp(state, "failing") == 0;
     endpoint.removed = strcmp(state, "braked") == 0;
     const char *state_name = endpoint.failing || endpoint.removed ? "suspect" : state;

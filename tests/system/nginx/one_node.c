@@ -105,8 +105,8 @@ static void publish(struct hm_module_ctx *ctx, char *line)
 {
     struct hm_service services[SERVICES_MAX] = {0};
     struct hm_domain vhosts[SERVICES_MAX];
-    struct hm_label place = {hm_name_of("location=59.33,18.06")};
-    struct hm_host_config config = {.services = services, .tags = &place, .tags_count = 1};
+    struct hm_label location = {hm_name_of("location=59.33,18.06")};
+    struct hm_host_config config = {.services = services, .tags = &location, .tags_count = 1};
     char *word = strtok_r(line, " \n", &line);
     while (word && config.services_count < SERVICES_MAX) {
         uint32_t i = config.services_count++;

@@ -12,10 +12,10 @@
 
 TEST(test_example_control, set_up, tear_down)
 {
-    struct hm_conf *conf = parse(*given, "key_file: /etc/hivemind/cluster.key\n"
-                                         "join: [10.0.0.1, 10.0.0.2, 10.0.0.3]\n"
-                                         "roles: [control]\n"
-                                         "control: {bootstrap: true} # first only\n");
+    struct hm_conf *conf = parse(*test_state, "key_file: /etc/hivemind/cluster.key\n"
+                                              "join: [10.0.0.1, 10.0.0.2, 10.0.0.3]\n"
+                                              "roles: [control]\n"
+                                              "control: {bootstrap: true} # first only\n");
     const struct hm_conf_node *root = hm_conf_root(conf);
     assert_string_equal(hm_conf_text(root, "key_file"), "/etc/hivemind/cluster.key");
     assert_int_equal(hm_conf_get(root, "join")->count, 3);
@@ -32,14 +32,14 @@ TEST(test_example_control, set_up, tear_down)
 TEST(test_example_host, set_up, tear_down)
 {
     struct hm_conf *conf =
-        parse(*given, "key_file: /etc/hivemind/cluster.key\n"
-                      "join: [10.0.0.1, 10.0.0.2]\n"
-                      "roles: [host]\n"
-                      "services:\n"
-                      "  - name: web\n"
-                      "    port: 8080\n"
-                      "    vhosts: [shop.corp.internal]\n"
-                      "    check: {http: /health, interval: 2s, fall: 3, rise: 1}\n");
+        parse(*test_state, "key_file: /etc/hivemind/cluster.key\n"
+                           "join: [10.0.0.1, 10.0.0.2]\n"
+                           "roles: [host]\n"
+                           "services:\n"
+                           "  - name: web\n"
+                           "    port: 8080\n"
+                           "    vhosts: [shop.corp.internal]\n"
+                           "    check: {http: /health, interval: 2s, fall: 3, rise: 1}\n");
     const struct hm_conf_node *service = hm_conf_first(hm_conf_root(conf), "services");
     assert_non_null(service);
     assert_null(service->next);
@@ -60,16 +60,16 @@ TEST(test_example_host, set_up, tear_down)
 
 TEST(test_example_dns, set_up, tear_down)
 {
-    struct hm_conf *conf = parse(*given, "key_file: /etc/hivemind/cluster.key\n"
-                                         "join: [10.0.0.1, 10.0.0.2]\n"
-                                         "roles: [dns]\n"
-                                         "dns:\n"
-                                         "  listen: [10.0.0.11, \"2001:db8::11\"]\n"
-                                         "  zones:\n"
-                                         "    - name: corp.internal\n"
-                                         "      nameservers: {ns1: 10.0.0.11}\n"
-                                         "      ttl: {service: 5s, host: 60s}\n"
-                                         "      reverse: [10.0.0.0/16]\n");
+    struct hm_conf *conf = parse(*test_state, "key_file: /etc/hivemind/cluster.key\n"
+                                              "join: [10.0.0.1, 10.0.0.2]\n"
+                                              "roles: [dns]\n"
+                                              "dns:\n"
+                                              "  listen: [10.0.0.11, \"2001:db8::11\"]\n"
+                                              "  zones:\n"
+                                              "    - name: corp.internal\n"
+                                              "      nameservers: {ns1: 10.0.0.11}\n"
+                                              "      ttl: {service: 5s, host: 60s}\n"
+                                              "      reverse: [10.0.0.0/16]\n");
     const struct hm_conf_node *dns = hm_conf_get(hm_conf_root(conf), "dns");
     assert_int_equal(hm_conf_first(dns, "listen")->next->addr.family, 6);
     const struct hm_conf_node *zone = hm_conf_first(dns, "zones");
@@ -87,11 +87,11 @@ TEST(test_example_dns, set_up, tear_down)
 
 TEST(test_example_all_in_one, set_up, tear_down)
 {
-    struct hm_conf *conf = parse(*given, "key_file: /etc/hivemind/cluster.key\n"
-                                         "roles: [control, dns, host]\n"
-                                         "control: {bootstrap: true}\n"
-                                         "dns: {zones: [{name: home.arpa}]}\n"
-                                         "services: [{name: jellyfin, port: 8096}]\n");
+    struct hm_conf *conf = parse(*test_state, "key_file: /etc/hivemind/cluster.key\n"
+                                              "roles: [control, dns, host]\n"
+                                              "control: {bootstrap: true}\n"
+                                              "dns: {zones: [{name: home.arpa}]}\n"
+                                              "services: [{name: jellyfin, port: 8096}]\n");
     const struct hm_conf_node *root = hm_conf_root(conf);
     const struct hm_conf_node *zone = hm_conf_first(hm_conf_get(root, "dns"), "zones");
     assert_string_equal(hm_conf_text(zone, "name"), "home.arpa");
@@ -106,7 +106,7 @@ TEST(test_example_all_in_one, set_up, tear_down)
 
 TEST(test_defaults, set_up, tear_down)
 {
-    struct hm_conf *conf = parse(*given, NEEDED);
+    struct hm_conf *conf = parse(*test_state, NEEDED);
     const struct hm_conf_node *root = hm_conf_root(conf);
     assert_true(hm_conf_flag(root, "serve_joins"));
     assert_false(hm_conf_is_set(root, "serve_joins"));
@@ -129,8 +129,8 @@ TEST(test_defaults, set_up, tear_down)
 TEST(test_items_share_defaults, set_up, tear_down)
 {
     struct hm_conf *conf =
-        parse(*given, NEEDED "dns: {zones: [{name: a.arpa}, {name: b.arpa}, "
-                             "{name: c.arpa, ttl: {host: 7s}}, {name: d.arpa}]}\n");
+        parse(*test_state, NEEDED "dns: {zones: [{name: a.arpa}, {name: b.arpa}, "
+                                  "{name: c.arpa, ttl: {host: 7s}}, {name: d.arpa}]}\n");
     const struct hm_conf_node *zone =
         hm_conf_first(hm_conf_get(hm_conf_root(conf), "dns"), "zones");
     const struct hm_conf_node *ttl = hm_conf_get(zone, "ttl");
@@ -157,7 +157,7 @@ TEST(test_values, set_up, tear_down)
     for (size_t i = 0; i < COUNT(sizes); i++) {
         char text[128];
         snprintf(text, sizeof text, NEEDED "dns: {cache: %s}\n", sizes[i].text);
-        struct hm_conf *conf = parse(*given, text);
+        struct hm_conf *conf = parse(*test_state, text);
         assert_int_equal(hm_conf_integer(hm_conf_get(hm_conf_root(conf), "dns"), "cache"),
                          sizes[i].bytes);
         hm_conf_free(conf);
@@ -171,7 +171,7 @@ TEST(test_values, set_up, tear_down)
         snprintf(text, sizeof text,
                  NEEDED "services: [{name: a, port: 1, check: {tcp: on, interval: %s}}]\n",
                  durations[i].text);
-        struct hm_conf *conf = parse(*given, text);
+        struct hm_conf *conf = parse(*test_state, text);
         const struct hm_conf_node *service = hm_conf_first(hm_conf_root(conf), "services");
         assert_int_equal(hm_conf_duration(hm_conf_get(service, "check"), "interval"),
                          durations[i].ms);
@@ -189,7 +189,7 @@ TEST(test_flags, set_up, tear_down)
     for (size_t i = 0; i < COUNT(flags); i++) {
         char text[128];
         snprintf(text, sizeof text, NEEDED "serve_joins: %s\n", flags[i].text);
-        struct hm_conf *conf = parse(*given, text);
+        struct hm_conf *conf = parse(*test_state, text);
         assert_int_equal(hm_conf_flag(hm_conf_root(conf), "serve_joins"), flags[i].flag);
         hm_conf_free(conf);
     }
@@ -199,14 +199,15 @@ TEST(test_yaml_traps, set_up, tear_down)
 {
     /* Strings are taken literally, without YAML 1.1 type conversion. A single value is accepted
      * as a list. */
-    struct hm_conf *conf = parse(*given, "key_file: /k\n"
-                                         "roles: host\n"
-                                         "name: \"no\"\n"
-                                         "join: [db, \"db.corp.internal.:9000\", \"[::1]:7\"]\n"
-                                         "dns: {motd: \"~\", limits: {a: \"7\"}}\n"
-                                         "tags:\n"
-                                         "control:\n"
-                                         "services: {name: no, port: \"80\"}\n");
+    struct hm_conf *conf =
+        parse(*test_state, "key_file: /k\n"
+                           "roles: host\n"
+                           "name: \"no\"\n"
+                           "join: [db, \"db.corp.internal.:9000\", \"[::1]:7\"]\n"
+                           "dns: {motd: \"~\", limits: {a: \"7\"}}\n"
+                           "tags:\n"
+                           "control:\n"
+                           "services: {name: no, port: \"80\"}\n");
     const struct hm_conf_node *root = hm_conf_root(conf);
     assert_string_equal(hm_conf_text(root, "name"), "no");
     assert_int_equal(hm_conf_get(root, "roles")->count, 1);
@@ -226,11 +227,11 @@ TEST(test_yaml_traps, set_up, tear_down)
 
 TEST(test_address_port, set_up, tear_down)
 {
-    struct hm_conf *conf = parse(*given, NEEDED "advertise: 10.0.0.1\n");
+    struct hm_conf *conf = parse(*test_state, NEEDED "advertise: 10.0.0.1\n");
     struct hm_addr addr = hm_conf_address(hm_conf_root(conf), "advertise", 9610);
     assert_int_equal(addr.port, 9610);
     hm_conf_free(conf);
-    conf = parse(*given, NEEDED "advertise: \"[2001:db8::1]:99\"\n");
+    conf = parse(*test_state, NEEDED "advertise: \"[2001:db8::1]:99\"\n");
     addr = hm_conf_address(hm_conf_root(conf), "advertise", 9610);
     assert_int_equal(addr.port, 99);
     assert_int_equal(addr.family, 6);
@@ -252,7 +253,7 @@ static enum hm_status merge(struct fixture *fixture, const char *main, const cha
 TEST(test_merge, set_up, tear_down)
 {
     struct hm_conf *conf;
-    assert_int_equal(merge(*given,
+    assert_int_equal(merge(*test_state,
                            NEEDED "services: [{name: web, port: 80}]\n"
                                   "dns: {cache: 1K, limits: {a: 1}}\n",
                            "services: [{name: db, port: 90}]\n"
@@ -277,7 +278,7 @@ TEST(test_merge, set_up, tear_down)
 
 TEST(test_merge_errors, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_conf *conf;
     assert_int_equal(merge(fixture, NEEDED "dns: {cache: 1K, limits: {a: 1}}\n",
                            "key_file: /other\ndns: {cache: 1K, limits: {a: 2}}\n", &conf),
@@ -307,7 +308,7 @@ TEST(test_merge_errors, set_up, tear_down)
 
 TEST(test_peek, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_conf *conf = hm_conf_new(&hm_conf_root_schema, HM_CONF_PEEK);
     hm_conf_add(conf, "a.yaml", hm_bytes_of_text("dns: {zones: [{x: y}]}\nroles: [dns, host]\n"),
                 &fixture->errors);
@@ -320,7 +321,7 @@ TEST(test_peek, set_up, tear_down)
 /* A tree with errors is still readable: invalid values are absent, and lists are present. */
 TEST(test_broken_values_are_left_out, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_conf *conf = hm_conf_new(fixture->schema, HM_CONF_STRICT);
     hm_conf_add(conf, "a.yaml",
                 hm_bytes_of_text("key_file: k\nroles: {a: b}\njoin: [a, -b, c]\nlog_level: x\n"
@@ -348,7 +349,7 @@ TEST(test_broken_values_are_left_out, set_up, tear_down)
 
 TEST(test_choice_of_the_caller, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     static const char *const roles[] = {"control", "dns", "host"};
     struct hm_conf *conf = parse(fixture, "key_file: /k\nroles: [host, dsn, nginx]\n");
     const struct hm_conf_node *role = hm_conf_first(hm_conf_root(conf), "roles");
@@ -387,7 +388,7 @@ TEST(test_distance)
 
 TEST(test_diff, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_conf *before = parse(fixture, NEEDED "log_level: info\n"
                                                    "dns: {zones: [{name: a.b}], motd: hi}\n"
                                                    "services: [{name: a, port: 1}]\n"
@@ -496,7 +497,7 @@ TEST(test_choices_and_maps)
 
 TEST(test_json_schema, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     json_t *json = hm_show_settings_schema(&tiny, "tiny");
     hm_json_append(json, JSON_COMPACT, &fixture->printed);
     json_decref(json);
@@ -515,7 +516,7 @@ TEST(test_json_schema, set_up, tear_down)
 
 TEST(test_manual, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     hm_conf_print_manual(&tiny, "Tiny", &fixture->printed);
     hm_put_u8(&fixture->printed, 0);
     assert_string_equal((char *)fixture->printed.data,

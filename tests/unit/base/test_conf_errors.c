@@ -115,7 +115,7 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "roles: [host]\n",
          "a.yaml:1:3: a key must be a single word, not a list\n"},
     };
-    expect_all(*given, cases, COUNT(cases));
+    expect_all(*test_state, cases, COUNT(cases));
 }
 
 TEST(test_errors_of_forms, set_up, tear_down)
@@ -155,7 +155,7 @@ TEST(test_errors_of_forms, set_up, tear_down)
          "a.yaml:3:15: limits must be a map, not a single value: write 'name: value' lines\n"
          "a.yaml:3:49: nameservers must be a map, not a list: write 'name: value' lines\n"},
     };
-    expect_all(*given, cases, COUNT(cases));
+    expect_all(*test_state, cases, COUNT(cases));
 }
 
 TEST(test_errors_of_values, set_up, tear_down)
@@ -216,7 +216,7 @@ TEST(test_errors_of_values, set_up, tear_down)
          "a.yaml:7:21: port: -1 is not between 1 and 65535\n"
          "a.yaml:7:33: weight: 0 is not between 1 and 65535\n"},
     };
-    expect_all(*given, cases, COUNT(cases));
+    expect_all(*test_state, cases, COUNT(cases));
 }
 
 TEST(test_errors_of_units_and_zones, set_up, tear_down)
@@ -269,7 +269,7 @@ TEST(test_errors_of_units_and_zones, set_up, tear_down)
          "a.yaml:7:43: reverse: '10.0.0.0' is not a network prefix: use CIDR notation with all "
          "host bits zero, as in 10.0.0.0/16\n"},
     };
-    expect_all(*given, cases, COUNT(cases));
+    expect_all(*test_state, cases, COUNT(cases));
 }
 
 TEST(test_errors_of_yaml, set_up, tear_down)
@@ -342,12 +342,12 @@ TEST(test_errors_of_yaml, set_up, tear_down)
          "a.yaml:3:7: invalid YAML: control characters are not allowed: check that this is a text "
          "file\n"},
     };
-    expect_all(*given, cases, COUNT(cases));
+    expect_all(*test_state, cases, COUNT(cases));
 }
 
 TEST(test_limits, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_buf text = {0};
     hm_buf_append_text(&text, "a: ");
     for (int i = 0; i < 40; i++) {
@@ -404,7 +404,7 @@ TEST(test_rows_with_faults, set_up, tear_down)
          .fallback = "1, b"},
         {.name = "least", .type = HM_CONF_DURATION, .help = "h", .fallback = "2s", .min = 1000}};
     static const struct hm_conf_schema schema = {keys, COUNT(keys), "h"};
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     fixture->schema = &schema;
     expect_errors(fixture, hm_bytes_of_text("least: 3s\n"),
                   "a.yaml:1:1: the default of most is invalid: 48h is not between 1ms and 1s; fix "
@@ -418,11 +418,11 @@ TEST(test_rows_with_faults, set_up, tear_down)
 
 TEST(test_not_utf8, set_up, tear_down)
 {
-    expect_errors(*given, hm_bytes_of_text("key_file: /k\nname: \xc3\xa9\xff\n"),
+    expect_errors(*test_state, hm_bytes_of_text("key_file: /k\nname: \xc3\xa9\xff\n"),
                   "a.yaml:2:8: invalid YAML: the text is not UTF-8\n");
     /* Columns count characters, and a long value is truncated at a character boundary. */
     expect_errors(
-        *given, hm_bytes_of_text(NEEDED "addresses: [\"\xc3\xa9\", -a]\n"),
+        *test_state, hm_bytes_of_text(NEEDED "addresses: [\"\xc3\xa9\", -a]\n"),
         "a.yaml:3:13: addresses: '\xc3\xa9' is not an IP address: use an address such as "
         "10.0.0.1 or \"2001:db8::1\"\n"
         "a.yaml:3:18: addresses: '-a' is not an IP address: use an address such as 10.0.0.1 or "
@@ -458,7 +458,7 @@ TEST(test_secrets_are_hidden)
 
 TEST(test_error_flood, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_buf text = {0};
     hm_buf_append_text(&text, NEEDED);
     for (int i = 0; i < 150; i++) {

@@ -32,7 +32,7 @@ TEST(test_yaml, set_up, tear_down)
         hm_conf_put_value(HM_CONF_YAML, traps[i], &text);
         hm_buf_append_text(&text, "\n");
         hm_put_u8(&text, 0);
-        struct hm_conf *conf = parse(*given, (const char *)text.data);
+        struct hm_conf *conf = parse(*test_state, (const char *)text.data);
         const struct hm_conf_node *dns = hm_conf_get(hm_conf_root(conf), "dns");
         assert_string_equal(hm_conf_text(dns, "motd"), traps[i]);
         hm_conf_free(conf);

@@ -96,8 +96,8 @@ static ldns_pkt *query_backends(struct dns_fixture *fixture, const struct dns_qu
     HM_AUTO_FREE struct hm_dns_filters *filters =
         hm_alloc(1, sizeof *filters + 2 * sizeof *filters->items);
     filters->count = 2;
-    filters->items[0] = (struct hm_dns_placed_filter){&first, (void *)(uintptr_t)first_scripts};
-    filters->items[1] = (struct hm_dns_placed_filter){&second, (void *)(uintptr_t)second_scripts};
+    filters->items[0] = (struct hm_dns_filter_instance){&first, (void *)(uintptr_t)first_scripts};
+    filters->items[1] = (struct hm_dns_filter_instance){&second, (void *)(uintptr_t)second_scripts};
     size_t size;
     uint8_t *question = dns_build_query(query, &size);
     struct hm_dns_answered answered = hm_dns_answer_filtered(
@@ -163,7 +163,7 @@ TEST(test_results_become_responses)
     };
     HM_EACH(rows, HM_COUNT(rows), row) {
         char summary[64];
-        ldns_pkt *answer = query_backends(*given, &row->query);
+        ldns_pkt *answer = query_backends(*test_state, &row->query);
         snprintf(summary, sizeof summary, "%s%s%s %u/%u/%u",
                  hm_dns_counted_code(ldns_pkt_get_rcode(answer)), ldns_pkt_aa(answer) ? " aa" : "",
                  ldns_pkt_tc(answer) ? " tc" : "", ldns_pkt_ancount(answer),
@@ -178,7 +178,7 @@ TEST(test_results_become_responses)
 TEST(test_records_after_an_alias_belong_to_its_target)
 {
     ldns_pkt *answer =
-        query_backends(*given, &(struct dns_query_spec){"to-backend.example", LDNS_RR_TYPE_A});
+        query_backends(*test_state, &(struct dns_query_spec){"to-backend.example", LDNS_RR_TYPE_A});
     assert_string_equal(dns_rr_text(ldns_pkt_answer(answer), 0),
                         "to-backend.example. 30 IN CNAME second.example.");
     assert_string_equal(dns_rr_text(ldns_pkt_answer(answer), 2),

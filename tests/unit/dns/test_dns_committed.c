@@ -131,7 +131,7 @@ static void choose_host(struct hm_random *random, struct event *event)
     hm_buf_fini(&config);
 }
 
-static void choose_place(struct hm_random *random, struct event *event)
+static void choose_host_address(struct hm_random *random, struct event *event)
 {
     char key[HM_ID_TEXT_BYTES];
     char name[8];
@@ -309,7 +309,7 @@ static void choose_event(struct hm_random *random, struct event *event, uint64_t
     case 8:
     case 9:
     case 10:
-        choose_place(random, event);
+        choose_host_address(random, event);
         break;
     case 11:
         choose_site_vip(random, event);

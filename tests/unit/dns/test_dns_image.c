@@ -284,13 +284,13 @@ TEST(test_hashed_names)
         hm_bytes_equal(hm_dns_image_previous(image, changes[2].name)->name, changes[1].name));
     static const struct {
         size_t at, found, before;
-    } places[] = {{0, 4, 4}, {1, 3, 3}, {2, 4, 4}, {3, 3, 4}, {4, 4, 3}};
+    } cases[] = {{0, 4, 4}, {1, 3, 3}, {2, 4, 4}, {3, 3, 4}, {4, 4, 3}};
     for (size_t i = 0; i < 5; i++) {
-        struct hm_bytes at = changes[places[i].at].name;
+        struct hm_bytes at = changes[cases[i].at].name;
         assert_true(hm_bytes_equal(hm_dns_image_hashed(image, at, false)->name,
-                                   changes[places[i].found].name));
+                                   changes[cases[i].found].name));
         assert_true(hm_bytes_equal(hm_dns_image_hashed(image, at, true)->name,
-                                   changes[places[i].before].name));
+                                   changes[cases[i].before].name));
     }
     changes[3].set_count = 1; /* no longer a hashed name */
     changes[4].set_count = 0;

@@ -58,7 +58,7 @@ TEST(test_rcodes)
         {{"corp.internal", LDNS_RR_TYPE_TKEY}, HM_DNS_REFUSED, false, 0},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        ldns_pkt *answer = dns_run_query(*given, &rows[i].query);
+        ldns_pkt *answer = dns_run_query(*test_state, &rows[i].query);
         assert_int_equal(ldns_pkt_get_rcode(answer), rows[i].rcode);
         assert_int_equal(ldns_pkt_aa(answer), rows[i].authoritative);
         assert_int_equal(ldns_pkt_nscount(answer), rows[i].authority_count);
@@ -70,12 +70,13 @@ TEST(test_rcodes)
 TEST(test_negative_answers_carry_the_soa)
 {
     ldns_pkt *answer =
-        dns_run_query(*given, &(struct dns_query_spec){"x.corp.internal", LDNS_RR_TYPE_A});
+        dns_run_query(*test_state, &(struct dns_query_spec){"x.corp.internal", LDNS_RR_TYPE_A});
     assert_string_equal(dns_rr_text(ldns_pkt_authority(answer), 0),
                         "corp.internal. 5 IN SOA ns1.corp.internal. hostmaster.corp.internal. "
                         "7 60 10 604800 5");
     ldns_pkt_free(answer);
-    answer = dns_run_query(*given, &(struct dns_query_spec){"corp.internal", LDNS_RR_TYPE_SOA});
+    answer =
+        dns_run_query(*test_state, &(struct dns_query_spec){"corp.internal", LDNS_RR_TYPE_SOA});
     assert_string_equal(dns_rr_text(ldns_pkt_answer(answer), 0),
                         "corp.internal. 3600 IN SOA ns1.corp.internal. hostmaster.corp.internal. "
                         "7 60 10 604800 5");
@@ -84,7 +85,7 @@ TEST(test_negative_answers_carry_the_soa)
 
 TEST(test_the_question_returns_in_its_own_case)
 {
-    struct dns_fixture *fixture = *given;
+    struct dns_fixture *fixture = *test_state;
     size_t size;
     uint8_t *question =
         dns_build_query(&(struct dns_query_spec){"wEb.CORP.iNtErNaL", LDNS_RR_TYPE_A}, &size);
@@ -97,17 +98,18 @@ TEST(test_the_question_returns_in_its_own_case)
 TEST(test_any_gets_one_set)
 {
     ldns_pkt *answer =
-        dns_run_query(*given, &(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_ANY});
+        dns_run_query(*test_state, &(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_ANY});
     assert_int_equal(ldns_pkt_ancount(answer), 2);
     ldns_pkt_free(answer);
-    answer = dns_run_query(*given, &(struct dns_query_spec){"corp.internal", LDNS_RR_TYPE_ANY});
+    answer =
+        dns_run_query(*test_state, &(struct dns_query_spec){"corp.internal", LDNS_RR_TYPE_ANY});
     assert_int_equal(ldns_pkt_ancount(answer), 1);
     ldns_pkt_free(answer);
 }
 
 TEST(test_edns)
 {
-    struct dns_fixture *fixture = *given;
+    struct dns_fixture *fixture = *test_state;
     struct dns_query_spec query = {"web.corp.internal", LDNS_RR_TYPE_A, .payload = 4096};
     ldns_pkt *answer = dns_run_query(fixture, &query);
     assert_true(ldns_pkt_edns(answer));
@@ -150,7 +152,7 @@ TEST(test_edns)
 
 TEST(test_size_limits)
 {
-    struct dns_fixture *fixture = *given;
+    struct dns_fixture *fixture = *test_state;
     dns_put_addresses(fixture, "many.corp.internal", 200, 200, 0);
     const struct {
         uint16_t payload;
@@ -191,7 +193,7 @@ TEST(test_size_limits)
 
 TEST(test_opcodes_and_counts)
 {
-    struct dns_fixture *fixture = *given;
+    struct dns_fixture *fixture = *test_state;
     size_t size;
     uint8_t *packet =
         dns_build_query(&(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A}, &size);
@@ -203,11 +205,11 @@ TEST(test_opcodes_and_counts)
     packet[2] = 0x81; /* QR bit set: a response, not a query */
     assert_int_equal(rcode_of(fixture, packet, size), -1);
     packet[2] = 1;
-    for (size_t place = 5; place <= 11; place += 2) {
-        uint8_t original_byte = packet[place];
-        packet[place] = 2;
+    for (size_t offset = 5; offset <= 11; offset += 2) {
+        uint8_t original_byte = packet[offset];
+        packet[offset] = 2;
         assert_int_equal(rcode_of(fixture, packet, size), HM_DNS_FORMERR);
-        packet[place] = original_byte;
+        packet[offset] = original_byte;
     }
     packet[5] = 0;
     assert_int_equal(rcode_of(fixture, packet, size), HM_DNS_FORMERR);
@@ -222,11 +224,11 @@ TEST(test_every_cut_is_refused)
     uint8_t *packet = dns_build_query(
         &(struct dns_query_spec){"web.corp.internal", LDNS_RR_TYPE_A, .payload = 1232}, &size);
     for (size_t cut = 0; cut < size; cut++) {
-        assert_int_equal(rcode_of(*given, packet, cut), cut < 12 ? -1 : HM_DNS_FORMERR);
+        assert_int_equal(rcode_of(*test_state, packet, cut), cut < 12 ? -1 : HM_DNS_FORMERR);
     }
     uint8_t longer[100] = {0};
     memcpy(longer, packet, size);
-    assert_int_equal(rcode_of(*given, longer, size + 1), HM_DNS_FORMERR);
+    assert_int_equal(rcode_of(*test_state, longer, size + 1), HM_DNS_FORMERR);
     LDNS_FREE(packet);
 }
 
@@ -245,24 +247,24 @@ TEST(test_hostile_names)
     const uint8_t itself[] = {0xc0, 0x0c};
     const uint8_t through_a_label[] = {1, 'a', 0xc0, 0x0c};
     const uint8_t header[] = {0xc0, 0x00};
-    assert_int_equal(rcode_of_name(*given, itself, sizeof itself), HM_DNS_FORMERR);
-    assert_int_equal(rcode_of_name(*given, through_a_label, 4), HM_DNS_FORMERR);
-    assert_int_equal(rcode_of_name(*given, header, sizeof header), HM_DNS_FORMERR);
+    assert_int_equal(rcode_of_name(*test_state, itself, sizeof itself), HM_DNS_FORMERR);
+    assert_int_equal(rcode_of_name(*test_state, through_a_label, 4), HM_DNS_FORMERR);
+    assert_int_equal(rcode_of_name(*test_state, header, sizeof header), HM_DNS_FORMERR);
     uint8_t name[300] = {0};
     name[0] = 64; /* a label of 64 */
-    assert_int_equal(rcode_of_name(*given, name, 66), HM_DNS_FORMERR);
+    assert_int_equal(rcode_of_name(*test_state, name, 66), HM_DNS_FORMERR);
     name[0] = 63;
-    assert_int_equal(rcode_of_name(*given, name, 65), HM_DNS_REFUSED);
+    assert_int_equal(rcode_of_name(*test_state, name, 65), HM_DNS_REFUSED);
     for (size_t i = 0; i < 254; i += 2) {
         name[i] = 1;
         name[i + 1] = 'x';
     }
     name[254] = 0; /* 127 labels, 255 bytes: the maximum */
-    assert_int_equal(rcode_of_name(*given, name, 255), HM_DNS_REFUSED);
+    assert_int_equal(rcode_of_name(*test_state, name, 255), HM_DNS_REFUSED);
     name[252] = 2;
     name[254] = 'x';
     name[255] = 0;
-    assert_int_equal(rcode_of_name(*given, name, 256), HM_DNS_FORMERR);
+    assert_int_equal(rcode_of_name(*test_state, name, 256), HM_DNS_FORMERR);
 }
 
 TEST(test_other_records_in_a_query)
@@ -276,14 +278,14 @@ TEST(test_other_records_in_a_query)
     const uint8_t record[] = {0xc0, 0x0c, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 1, 2, 3, 4};
     memcpy(longer + size, record, sizeof record);
     longer[11] = 1;
-    assert_int_equal(rcode_of(*given, longer, size + sizeof record), HM_DNS_NOERROR);
+    assert_int_equal(rcode_of(*test_state, longer, size + sizeof record), HM_DNS_NOERROR);
     longer[size + 3] = HM_DNS_OPT; /* OPT must be owned by the root */
-    assert_int_equal(rcode_of(*given, longer, size + sizeof record), HM_DNS_FORMERR);
+    assert_int_equal(rcode_of(*test_state, longer, size + sizeof record), HM_DNS_FORMERR);
 }
 
 TEST(test_a_zone_without_soa_is_not_ready)
 {
-    struct dns_fixture *fixture = *given;
+    struct dns_fixture *fixture = *test_state;
     struct hm_dns_zone *zone;
     struct hm_dns_name apex = dns_name("new.internal");
     assert_int_equal(hm_dns_map_add_zone(fixture->map, &apex, false, &zone), HM_OK);
@@ -336,7 +338,7 @@ static void expect_referral(struct dns_fixture *fixture, const struct dns_query_
 /* A referral is useless without its glue addresses, so TC is set if they do not fit (RFC 9471). */
 TEST(test_a_referral_has_all_addresses)
 {
-    struct dns_fixture *fixture = *given;
+    struct dns_fixture *fixture = *test_state;
     struct hm_dns_zone *zone;
     struct hm_dns_name apex = dns_name("sub.corp.internal");
     assert_int_equal(hm_dns_map_add_zone(fixture->map, &apex, true, &zone), HM_OK);
@@ -357,7 +359,7 @@ TEST(test_a_referral_has_all_addresses)
 /* Additional addresses are omitted if that avoids truncating a UDP response. */
 TEST(test_an_answer_leaves_out_addresses)
 {
-    struct dns_fixture *fixture = *given;
+    struct dns_fixture *fixture = *test_state;
     struct hm_dns_name name = dns_name("a-long-name-for-each-of-them.corp.internal");
     put_servers(fixture->map, fixture->zone, &name);
     ldns_pkt *answer = dns_run_query(
@@ -371,7 +373,7 @@ TEST(test_an_answer_leaves_out_addresses)
 
 TEST(test_counters)
 {
-    struct dns_fixture *fixture = *given;
+    struct dns_fixture *fixture = *test_state;
     struct hm_dns_counters before = {0};
     hm_dns_counters_add(&before, &fixture->answerer.counters);
     (void)query_rcode(fixture, &(struct dns_query_spec){"x.corp.internal", LDNS_RR_TYPE_A});

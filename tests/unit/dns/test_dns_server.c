@@ -150,7 +150,7 @@ static void assert_udp_answers(int fd)
 
 TEST(test_a_stock_resolver, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
     ldns_resolver *resolver = ldns_resolver_new();
     ldns_rdf *ip = ldns_rdf_new_frm_str(LDNS_RDF_TYPE_A, "127.0.0.1");
@@ -183,7 +183,7 @@ TEST(test_a_stock_resolver, set_up, tear_down)
 
 TEST(test_wildcards_answer_from_the_address_queried, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     struct hm_addr both[2];
     assert_true(hm_addr_parse("0.0.0.0", 0, &both[0]));
     assert_true(hm_addr_parse("::", 0, &both[1]));
@@ -198,7 +198,7 @@ TEST(test_wildcards_answer_from_the_address_queried, set_up, tear_down)
 
 TEST(test_udp_bursts_and_garbage, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
     int fd = dial(running, "127.0.0.1", SOCK_DGRAM);
     static const uint8_t garbage[HM_DNS_UDP_MAX + 100];
@@ -221,7 +221,7 @@ TEST(test_udp_bursts_and_garbage, set_up, tear_down)
 
 TEST(test_tcp_pipelining_and_pieces, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     start_on(running, "::1", 60000);
     int fd = dial(running, "::1", SOCK_STREAM);
     for (size_t i = 0; i < 50; i++) {
@@ -251,7 +251,7 @@ TEST(test_tcp_pipelining_and_pieces, set_up, tear_down)
  * receives all responses. */
 TEST(test_tcp_a_slow_reader, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
     int fd = dial(running, "127.0.0.1", SOCK_STREAM);
     for (size_t i = 0; i < 300; i++) { /* 16 MiB of answers */
@@ -330,7 +330,7 @@ static void start_transferring(struct running *running, struct long_answer *answ
 
 TEST(test_tcp_an_answer_of_many_messages, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     struct long_answer answer;
     start_transferring(running, &answer, 1000, 60000);
     int fd = dial(running, "127.0.0.1", SOCK_STREAM);
@@ -355,7 +355,7 @@ TEST(test_tcp_an_answer_of_many_messages, set_up, tear_down)
 
 TEST(test_tcp_ends_a_stalled_answer, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     struct long_answer answer;
     start_transferring(running, &answer, 1000, 200);
     int fd = dial(running, "127.0.0.1", SOCK_STREAM);
@@ -374,7 +374,7 @@ TEST(test_tcp_ends_a_stalled_answer, set_up, tear_down)
 
 TEST(test_tcp_ends_idle_and_wrong_connections, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     start_on(running, "127.0.0.1", 30);
     int silent = dial(running, "127.0.0.1", SOCK_STREAM);
     assert_int_equal(read_answer(silent), -1);
@@ -395,7 +395,7 @@ TEST(test_tcp_ends_idle_and_wrong_connections, set_up, tear_down)
 
 TEST(test_tcp_a_flood_closes_the_oldest, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
     int fds[5];
     for (size_t i = 0; i < 5; i++) { /* one more than the connection limit */
@@ -426,7 +426,7 @@ static void run(struct running *running)
 
 TEST(test_addresses_come_and_go, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     start_on(running, "127.0.0.1", 60000);
     struct hm_addr first = hm_dns_server_address(running->server, 0);
     struct hm_addr second;
@@ -475,7 +475,7 @@ static void assert_in_use(struct running *running, const struct hm_addr *addr, c
 
 TEST(test_a_port_in_use, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     const char *const addresses[] = {"127.0.0.1", "::1"};
     for (size_t i = 0; i < 2; i++) {
         start_on(running, addresses[i], 60000);
@@ -561,7 +561,7 @@ static void start_again(struct running *running, const struct hm_module_io *io, 
 TEST(test_requests_wait_for_the_next_server, set_up, tear_down)
 {
     enum { CLIENTS = 32 }; /* so that each socket gets some, if there are several */
-    struct running *running = *given;
+    struct running *running = *test_state;
     struct fd_store fd_store = {0};
     const struct hm_module_io io = {.context = &fd_store,
                                     .save_sockets = keep,
@@ -624,7 +624,7 @@ static void *query_in_loop(void *argument)
 TEST(test_a_restart_delays_no_client, set_up, tear_down)
 {
     enum { CLIENTS = 3, RESTARTS = 300 };
-    struct running *running = *given;
+    struct running *running = *test_state;
     struct requester requesters[CLIENTS] = {0};
     unsigned lost = 0;
     start_on(running, "127.0.0.1", 60000);
@@ -647,7 +647,7 @@ TEST(test_a_restart_delays_no_client, set_up, tear_down)
 
 TEST(test_an_address_that_is_not_here_yet, set_up, tear_down)
 {
-    struct running *running = *given;
+    struct running *running = *test_state;
     const char *const absent[] = {"192.0.2.1", "2001:db8::53"};
     for (size_t i = 0; i < 2; i++) {
         struct hm_addr addresses[2];

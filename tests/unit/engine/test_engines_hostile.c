@@ -32,7 +32,7 @@ static uint64_t number(void)
     return below(20) ? below(12) : UINT64_MAX - below(3);
 }
 
-static struct hm_feed_position place(void)
+static struct hm_feed_position random_cursor(void)
 {
     return (struct hm_feed_position){below(30) ? below(3) : number(), number()};
 }
@@ -114,19 +114,19 @@ TEST(test_feed)
         hm_feed_set_neighbours(&feed, peers, 4);
         for (int i = 0; i < ROUNDS; i++) {
             struct hm_event events[3] = {0};
-            uint64_t first = below(9) ? feed.place.position + below(4) : number();
+            uint64_t first = below(9) ? feed.cursor.position + below(4) : number();
             for (uint64_t k = 0; k < 3; k++) {
-                events[k].epoch = below(40) ? feed.place.epoch : below(3);
+                events[k].epoch = below(40) ? feed.cursor.epoch : below(3);
                 events[k].members_position = first + k;
             }
             struct hm_message messages[] = {
                 {.kind = HM_MSG_feed_event, .feed_event = {0, events[0]}},
-                {.kind = HM_MSG_feed_pull, .feed_pull = {0, place()}},
+                {.kind = HM_MSG_feed_pull, .feed_pull = {0, random_cursor()}},
                 {.kind = HM_MSG_feed_range,
-                 .feed_range = {0, place(), events, (uint32_t)below(4), place()}},
+                 .feed_range = {0, random_cursor(), events, (uint32_t)below(4), random_cursor()}},
                 {.kind = HM_MSG_feed_quiet, .feed_quiet = {0, below(2)}},
-                {.kind = HM_MSG_feed_news, .feed_news = {0, place()}},
-                {.kind = HM_MSG_feed_behind, .feed_behind = {0, place()}},
+                {.kind = HM_MSG_feed_news, .feed_news = {0, random_cursor()}},
+                {.kind = HM_MSG_feed_behind, .feed_behind = {0, random_cursor()}},
             };
             struct hm_peer from = peer_of(1 + below(6));
             now = pass(now);
@@ -150,7 +150,7 @@ TEST(test_a_feed_does_not_begin_at_the_end_of_the_numbers)
     struct hm_feed feed;
     hm_feed_init(&feed, &(struct hm_feed_config){.ring_events = 16}, 1);
     hm_feed_start(&feed, (struct hm_feed_position){.epoch = 1, .position = UINT64_MAX});
-    assert_true(feed.first_held > feed.place.position);
+    assert_true(feed.first_held > feed.cursor.position);
     hm_feed_fini(&feed);
 }
 

@@ -103,7 +103,7 @@ static void pass(struct world *world, hm_ms duration)
     }
 }
 
-static void doubt(struct world *world, size_t from, size_t target)
+static void report_failed_probe(struct world *world, size_t from, size_t target)
 {
     struct hm_peer peer = peer_of(from);
     struct hm_message message = {.kind = HM_MSG_suspect};
@@ -131,8 +131,8 @@ static size_t gone(struct world *world)
 
 TEST(test_six_of_eight_remove, begin, end)
 {
-    struct world *world = *given;
-    doubt(world, 19, 20);
+    struct world *world = *test_state;
+    report_failed_probe(world, 19, 20);
     for (size_t i = 12; i < 19; i++) {
         assert_int_equal(world->requested[20][i], 1);
     }
@@ -155,17 +155,17 @@ TEST(test_six_of_eight_remove, begin, end)
 
 TEST(test_an_unresponsive_observer_is_checked_and_replaced, begin, end)
 {
-    struct world *world = *given;
-    doubt(world, 19, 20);
+    struct world *world = *test_state;
+    report_failed_probe(world, 19, 20);
     for (size_t i = 12; i < 18; i++) {
-        doubt(world, i, 20); /* all except 18 report that they are probing */
+        report_failed_probe(world, i, 20); /* all except 18 report that they are probing */
     }
     pass(world, 350);
     assert_int_equal(world->requested[18][17], 0);
     pass(world, 100);
     assert_int_equal(world->requested[18][17], 1);
     for (size_t i = 10; i < 18; i++) {
-        doubt(world, i, 18); /* node 18 is unresponsive too */
+        report_failed_probe(world, i, 18); /* node 18 is unresponsive too */
     }
     pass(world, 400);
     assert_int_equal(world->requested[20][11], 1); /* the next observer on the ring replaces it */
@@ -173,8 +173,8 @@ TEST(test_an_unresponsive_observer_is_checked_and_replaced, begin, end)
 
 TEST(test_one_found_alive_by_some_is_soon_forgotten, begin, end)
 {
-    struct world *world = *given;
-    doubt(world, 19, 20);
+    struct world *world = *test_state;
+    report_failed_probe(world, 19, 20);
     report(world, 18, 20, false);
     report(world, 19, 20, false);
     assert_int_equal(world->verdict.count, 1);
@@ -186,7 +186,7 @@ TEST(test_one_found_alive_by_some_is_soon_forgotten, begin, end)
 
 TEST(test_what_is_disputed_waits_for_what_still_is, begin, end)
 {
-    struct world *world = *given;
+    struct world *world = *test_state;
     report(world, 19, 20, false); /* ignored: no inquiry is open */
     report(world, 18, 20, true);
     report(world, 19, 20, false);
@@ -203,14 +203,14 @@ TEST(test_what_is_disputed_waits_for_what_still_is, begin, end)
 }
 
 /* Nodes that died together are detected one by one, but removed together. */
-TEST(test_what_is_decided_waits_for_what_several_doubt, begin, end)
+TEST(test_a_removal_waits_for_a_node_that_several_suspect, begin, end)
 {
-    struct world *world = *given;
+    struct world *world = *test_state;
     for (size_t i = 12; i < 18; i++) {
         report(world, i, 20, true);
     }
     for (size_t i = 31; i < 39; i++) {
-        doubt(world, i, 39);
+        report_failed_probe(world, i, 39);
     }
     pass(world, 900);
     assert_int_equal(gone(world), 0);
@@ -222,15 +222,15 @@ TEST(test_what_is_decided_waits_for_what_several_doubt, begin, end)
 
 /* After several failures, a node with a single suspicion has probably died too, and its other
  * observers are still probing. */
-TEST(test_several_wait_for_a_single_doubt, begin, end)
+TEST(test_several_removals_wait_for_a_single_suspicion, begin, end)
 {
-    struct world *world = *given;
+    struct world *world = *test_state;
     for (size_t target = 10; target <= 30; target += 10) {
         for (size_t i = 2; i < 8; i++) {
             report(world, target - i, target, true);
         }
     }
-    doubt(world, 38, 39);
+    report_failed_probe(world, 38, 39);
     assert_int_equal(gone(world), 0);
     report(world, 37, 39, false);
     assert_int_equal(gone(world), 3);
@@ -240,8 +240,8 @@ TEST(test_several_wait_for_a_single_doubt, begin, end)
  * confirm that again. */
 TEST(test_an_observer_that_saw_the_node_alive_is_queried_again, begin, end)
 {
-    struct world *world = *given;
-    doubt(world, 19, 20);
+    struct world *world = *test_state;
+    report_failed_probe(world, 19, 20);
     for (size_t i = 12; i < 15; i++) {
         report(world, i, 20, false);
     }
@@ -267,7 +267,7 @@ TEST(test_an_observer_that_saw_the_node_alive_is_queried_again, begin, end)
 /* An isolated node reported all its subjects as failed, and was then removed itself. */
 TEST(test_a_node_that_was_removed_has_no_vote, begin, end)
 {
-    struct world *world = *given;
+    struct world *world = *test_state;
     for (size_t i = 4; i < NODES; i++) {
         world->left[i] = i != 19 && i != 20;
     }
@@ -280,8 +280,8 @@ TEST(test_a_node_that_was_removed_has_no_vote, begin, end)
 /* Of the eight queried observers, all except two have also failed and were removed. */
 TEST(test_the_last_two_observers_are_enough, begin, end)
 {
-    struct world *world = *given;
-    doubt(world, 19, 20);
+    struct world *world = *test_state;
+    report_failed_probe(world, 19, 20);
     for (size_t i = 0; i < NODES; i++) {
         world->left[i] = i != 1 && i != 19 && i != 20;
     }
@@ -295,7 +295,7 @@ TEST(test_the_last_two_observers_are_enough, begin, end)
 
 TEST(test_the_leader_probes_for_a_crash_when_the_grace_period_starts, begin, end)
 {
-    struct world *world = *given;
+    struct world *world = *test_state;
     struct hm_peer target = peer_of(20);
     world->verdict.config.grace_ms = 10000;
     for (size_t i = 12; i < 20; i++) {

@@ -213,9 +213,9 @@ static void expect_all_at(const struct world *world, uint64_t epoch, uint64_t po
 {
     for (size_t i = 0; i < NODES; i++) {
         if (!world->nodes[i].dead) {
-            struct hm_feed_position place = hm_feed_current_position(&world->nodes[i].feed);
-            assert_int_equal(place.epoch, epoch);
-            assert_int_equal(place.position, position);
+            struct hm_feed_position cursor = hm_feed_current_position(&world->nodes[i].feed);
+            assert_int_equal(cursor.epoch, epoch);
+            assert_int_equal(cursor.position, position);
             assert_true(i < SOURCES || world->nodes[i].applied == position);
         }
     }

@@ -69,7 +69,7 @@ static void write_step(struct history *history, struct hm_journal *journal)
 }
 
 /* Returns the last step whose state equals the recovered state, or SIZE_MAX if there is none. */
-static size_t place_of(const struct history *history, const struct model *model)
+static size_t find_history_step(const struct history *history, const struct model *model)
 {
     for (size_t i = history->steps + 1; i-- > 0;) {
         if (model_equal(&history->models[i], model)) {
@@ -220,8 +220,8 @@ static void crash_at_every_operation(const struct hm_journal_config *config)
         model_recover_into(journal, &disk, &outcome);
         assert_string_equal(outcome.error, "");
         renames += disk.renames;
-        size_t place = place_of(&history, &outcome.model);
-        assert_true(place != SIZE_MAX && place >= durable);
+        size_t recovered_step = find_history_step(&history, &outcome.model);
+        assert_true(recovered_step != SIZE_MAX && recovered_step >= durable);
         cut += outcome.report[0] != 0;
         /* Writing continues after the recovery, and a second recovery finds the new data too. */
         history.models[0] = outcome.model;
@@ -304,16 +304,16 @@ static size_t check_hurt(const struct history *history, const struct disk *disk,
         counts[0]++;
         return SIZE_MAX;
     }
-    size_t place = place_of(history, &outcome.model);
-    assert_true(place != SIZE_MAX);
+    size_t recovered_step = find_history_step(history, &outcome.model);
+    assert_true(recovered_step != SIZE_MAX);
     if (strcmp(file, last) != 0) {
-        assert_int_equal(place, history->steps);
+        assert_int_equal(recovered_step, history->steps);
     }
     counts[outcome.report[0] ? 1 : 2]++;
-    if (place != history->steps) {
+    if (recovered_step != history->steps) {
         assert_true(outcome.report[0] != 0);
     }
-    return place;
+    return recovered_step;
 }
 
 static void truncate_everywhere(uint64_t seed)

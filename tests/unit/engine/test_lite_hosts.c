@@ -879,7 +879,7 @@ TEST(test_the_load_is_even_and_only_a_lost_share_moves)
     for (size_t i = 0; i < CANDIDATES; i++) {
         assert_in_range(share[i], IDS / CANDIDATES * 85 / 100, IDS / CANDIDATES * 115 / 100);
     }
-    hm_lite_leases_set_doubts(&leases, &peers[4].id, 1); /* a suspected lease holder ranks last */
+    hm_lite_leases_set_suspects(&leases, &peers[4].id, 1); /* a suspected lease holder ranks last */
     for (size_t i = 0; i < IDS; i++) {
         struct hm_id id = net_peer(1000 + i).id;
         assert_int_equal(hm_lite_leases_rank(&leases, &id, best, 1), 1);

@@ -146,8 +146,8 @@ struct device {
     struct hm_buf config;
     struct lite_lease runs[RUNS];
     bool dead[RUNS];
-    uint8_t places[RUNS];      /* last address bytes; 0: same as the first process */
-    enum lite_news news[RUNS]; /* the latest news of each process */
+    uint8_t address_bytes[RUNS]; /* last address bytes; 0: same as the first process */
+    enum lite_news news[RUNS];   /* the latest news of each process */
     hm_ms now;
 };
 
@@ -185,7 +185,7 @@ static void say(struct device *device, size_t run)
     struct hm_buf payload = {0};
     struct hm_message message;
     enum lite_news news;
-    from.addr.ip[3] = (uint8_t)(1 + device->places[run]);
+    from.addr.ip[3] = (uint8_t)(1 + device->address_bytes[run]);
     if (!device->dead[run] && lite_lease_tick(&device->runs[run], device->now, &payload, &news)) {
         assert_int_equal(
             hm_message_decode_first((struct hm_bytes){payload.data + 17, payload.size - 17}, &arena,
@@ -285,7 +285,7 @@ TEST(test_another_cluster_keeps_a_lite_client_after_its_lease)
  * keeps its lease when it changes address. */
 TEST(test_no_other_node_takes_a_lease)
 {
-    struct device device = {.now = 1000, .dead = {false, true, true}, .places = {0, 6}};
+    struct device device = {.now = 1000, .dead = {false, true, true}, .address_bytes = {0, 6}};
     struct hm_peer self = net_peer(0);
     hm_message_encode(&device.config, &(struct hm_message){.kind = HM_MSG_host_config});
     hm_lite_leases_init(&device.leases, &self.id, 1, version_of, NULL);
@@ -298,11 +298,11 @@ TEST(test_no_other_node_takes_a_lease)
     run_device(&device, 10, 0); /* the first process cannot answer the probe */
     assert_int_equal(device.leases.entries[0].lease->lite.addr.ip[3], 1);
     assert_int_equal(device.news[1], LITE_REFUSED);
-    device.places[0] = 8;
+    device.address_bytes[0] = 8;
     lite_lease_moved(&device.runs[0], device.now);
     run_device(&device, 10, RUNS);
     assert_int_equal(device.leases.entries[0].lease->lite.addr.ip[3], 9);
-    device.places[0] = 9; /* moves again before the next keepalive */
+    device.address_bytes[0] = 9; /* moves again before the next keepalive */
     run_device(&device, INTERVAL_MS + 10, RUNS);
     assert_int_equal(device.leases.entries[0].lease->lite.addr.ip[3], 10);
     run_device(&device, 13 * INTERVAL_MS, RUNS);

@@ -197,7 +197,7 @@ TEST(test_events_repair_it)
     }
 }
 
-TEST(test_unresponsive_neighbours_are_given_up)
+TEST(test_unresponsive_neighbours_are_dropped)
 {
     struct world *world = found(8, MEMBERS);
     struct hm_peer first[HM_RINGS_DEPTH];

@@ -407,7 +407,8 @@ TEST(test_a_leader_with_another_history_gets_no_quorum_from_this_node)
 static uint64_t term_after_restart(uint64_t term, uint64_t wall_s, uint64_t seed)
 {
     struct hm_voter voters[] = {{.id = {{1}}, .voting = true}, {.id = {{2}}, .voting = true}};
-    struct hm_raft_config config = {.self = {.id = {{1}}}, .seed = seed, .doubts_disks = true};
+    struct hm_raft_config config = {
+        .self = {.id = {{1}}}, .seed = seed, .tolerates_disk_rollback = true};
     struct hm_raft *raft = hm_raft_new(&config, 0);
     assert_int_equal(hm_raft_bootstrap_with(raft, 0, 0, voters, 2), HM_OK);
     (void)settle(raft, 0);

@@ -10,7 +10,7 @@
 
 struct world {
     struct hm_id all[MEMBERS];
-    uint64_t place[RINGS][MEMBERS];
+    uint64_t position[RINGS][MEMBERS];
     bool present[MEMBERS];
 };
 
@@ -23,14 +23,14 @@ static void invent(struct world *world, struct hm_random *random, size_t i)
 {
     world->all[i] = hm_random_id(random);
     for (uint32_t ring = 0; ring < RINGS; ring++) {
-        world->place[ring][i] = hm_ring_position(ring, hm_ring_hash(&world->all[i]));
+        world->position[ring][i] = hm_ring_position(ring, hm_ring_hash(&world->all[i]));
     }
 }
 
 static bool before(const struct world *world, uint32_t ring, size_t a, size_t b)
 {
-    uint64_t x = world->place[ring][a];
-    uint64_t y = world->place[ring][b];
+    uint64_t x = world->position[ring][a];
+    uint64_t y = world->position[ring][b];
     return x != y ? x < y : hm_id_compare(&world->all[a], &world->all[b]) < 0;
 }
 

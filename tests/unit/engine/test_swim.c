@@ -21,7 +21,7 @@ struct node {
     unsigned back_count;
     unsigned alive_count;
     unsigned suspect_count;
-    unsigned doubt_count;
+    unsigned failed_probe_count;
 };
 
 struct world {
@@ -111,8 +111,8 @@ static void note(struct world *world, struct node *node, const struct hm_effect 
     case HM_SWIM_ALIVE:
         node->alive_count++;
         break;
-    case HM_SWIM_DOUBT:
-        node->doubt_count++;
+    case HM_SWIM_PROBE_FAILED:
+        node->failed_probe_count++;
         pass_on(world, self, effect, false);
         break;
     case HM_SWIM_SUSPECT:
@@ -315,15 +315,15 @@ TEST(test_far_members_are_no_suspects)
         world->net.delay_max_ms = line;
         world->net.delay_min_ms = line - line / 10;
         run(world, 20000);
-        unsigned doubts = 0;
+        unsigned failed_probes = 0;
         for (size_t i = 0; i < NODES; i++) {
-            world->nodes[i].doubt_count = 0;
+            world->nodes[i].failed_probe_count = 0;
         }
         run(world, 60000);
         for (size_t i = 0; i < NODES; i++) {
-            doubts += world->nodes[i].doubt_count;
+            failed_probes += world->nodes[i].failed_probe_count;
         }
-        assert_int_equal(doubts, 0);
+        assert_int_equal(failed_probes, 0);
         assert_int_equal(reports_in_all(world), 0);
         kill(world, 3, false);
         run(world, 7000);
@@ -353,7 +353,7 @@ TEST(test_newcomers_may_be_late)
         world->nodes[4].paused_until = world->net.now + 500;
         run(world, 5000);
         for (size_t i = 0; i < NODES; i++) {
-            assert_int_equal(world->nodes[i].doubt_count, 0);
+            assert_int_equal(world->nodes[i].failed_probe_count, 0);
         }
         end(world);
     }
@@ -517,7 +517,7 @@ static hm_ms suspicion_lasts(hm_ms late)
     return gone_at - suspected_at;
 }
 
-TEST(test_doubts_of_newcomers_confirm)
+TEST(test_failed_probes_of_newcomers_confirm)
 {
     assert_in_range(suspicion_lasts(0), 550, 552); /* SUSPICION_MIN_MS plus latency */
     assert_in_range(suspicion_lasts(2000), 2000, 2200);

@@ -496,14 +496,15 @@ TEST(test_root_changes_the_owner_of_node_files_only)
     assert_int_equal(symlink("data", link), 0);
     fclose(fopen(file, "w"));
     assert_int_equal(chown(world.directory, USER, USER), 0);
-    assert_int_equal(hm_disk_give(link, USER, USER, &error), HM_IO);
+    assert_int_equal(hm_disk_change_owner(link, USER, USER, &error), HM_IO);
     assert_int_equal(owner_of(data), 0);
     assert_int_equal(chown(data, USER, USER), 0);
-    assert_int_equal(hm_disk_give(data, USER, USER, &error), HM_OK);
+    assert_int_equal(hm_disk_change_owner(data, USER, USER, &error), HM_OK);
     assert_int_equal(owner_of(file), 0);
     assert_int_equal(chown(world.directory, 0, 0), 0);
     assert_int_equal(chown(data, 0, 0), 0);
-    assert_int_equal(hm_disk_give(link, USER, USER, &error), HM_OK); /* a link that root owns */
+    assert_int_equal(hm_disk_change_owner(link, USER, USER, &error),
+                     HM_OK); /* a link that root owns */
     assert_int_equal(owner_of(data), USER);
     assert_int_equal(owner_of(file), USER);
     hm_buf_fini(&error);

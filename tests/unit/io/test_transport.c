@@ -249,13 +249,13 @@ TEST(test_no_reply)
 /* An ICMP error is trusted only if it quotes the datagram and a TCP connection is also refused. */
 TEST(test_refusals_need_proof)
 {
-    const char *places[] = {"127.0.0.1", "[::1]"};
+    const char *addresses[] = {"127.0.0.1", "[::1]"};
     for (size_t i = 0; i < 2; i++) {
         struct world world;
         struct hm_addr gone;
         world_init(&world);
-        start_at(&world, &world.a, &ours, places[i], NULL);
-        start_at(&world, &world.b, &ours, places[i], NULL);
+        start_at(&world, &world.a, &ours, addresses[i], NULL);
+        start_at(&world, &world.b, &ours, addresses[i], NULL);
         const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
         /* Forged ICMP errors, from an attacker who saw no frame, or only a frame to a different
          * peer. */

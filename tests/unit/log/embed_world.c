@@ -11,7 +11,7 @@ const char *world_address(int number)
 
 struct hivemind_peer world_peer(int number)
 {
-    char name[2] = {LETTERS[number], 0};
+    char name[2] = {NODE_NAMES[number], 0};
     return (struct hivemind_peer){hivemind_id_of(name), world_address(number)};
 }
 

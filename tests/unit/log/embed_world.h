@@ -14,7 +14,7 @@
 #define HOSTS_MAX    5
 #define FRAMES_MAX   4096
 #define OUTCOMES_MAX 8192
-#define LETTERS      "abcde"
+#define NODE_NAMES   "abcde"
 
 struct frame {
     int to;

@@ -154,7 +154,7 @@ TEST(test_an_idle_session_makes_space)
     hm_client_sessions_fini(&seats.sessions);
 }
 
-TEST(test_a_session_that_the_log_forgot_is_given_up)
+TEST(test_a_session_that_the_log_forgot_is_abandoned)
 {
     struct seats seats = {.log = hm_name_of("audit"), .sessions = {.window = 1}};
     struct hm_request_id first;

@@ -170,10 +170,10 @@ TEST(test_the_index_releases_unused_memory)
     for (size_t i = 0; i < ENTRIES_MAX; i++) {
         add(model);
     }
-    size_t peak_size = malloc_usable_size(model->retained.places);
+    size_t peak_size = malloc_usable_size(model->retained.locations);
     hm_retained_pack(&model->retained, 2 * ENTRIES_MAX - 20);
-    assert_int_equal(model->retained.place_count, 10);
-    assert_true(malloc_usable_size(model->retained.places) < peak_size / 2);
+    assert_int_equal(model->retained.location_count, 10);
+    assert_true(malloc_usable_size(model->retained.locations) < peak_size / 2);
     assert_retained(model, 1);
     free_model(model);
 }

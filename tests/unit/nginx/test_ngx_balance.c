@@ -100,7 +100,7 @@ static int request(struct fixture *fixture, unsigned alive, bool suspects)
 
 TEST(shares_follow_the_weights, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_draft draft = {0};
     draft_endpoint(&draft, "10.0.0.1:80", 1, HM_TABLE_PASSING);
     draft_endpoint(&draft, "10.0.0.2:80", 3, HM_TABLE_PASSING);
@@ -121,7 +121,7 @@ TEST(shares_follow_the_weights, set_up, tear_down)
 
 TEST(a_service_without_instances, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_balance_tries tries = {0};
     struct hm_table_endpoint chosen;
     assert_int_equal(choose(fixture, &tries, &chosen), HM_NOT_FOUND);
@@ -141,7 +141,7 @@ static void assert_vhost(struct fixture *fixture, const char *vhost, const char 
 
 TEST(exact_names_come_before_wildcards, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     put_vhost(&fixture->writer, "*.shop.example", "shops");
     put_vhost(&fixture->writer, "*.eu.shop.example", "europe");
     put_vhost(&fixture->writer, "anna.shop.example", "anna");
@@ -160,7 +160,7 @@ TEST(exact_names_come_before_wildcards, set_up, tear_down)
 
 TEST(a_dead_service_costs_a_few_connections, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     offer(fixture, 200, 0);         /* so few that none is forgotten (HM_BALANCE_WAYS) */
     for (int i = 0; i < 200; i++) { /* all are known to be dead after a third of them */
         assert_int_equal(-request(fixture, 200, false), HM_BALANCE_TRIES);
@@ -183,7 +183,7 @@ TEST(a_dead_service_costs_a_few_connections, set_up, tear_down)
 
 TEST(the_last_successful_backend_is_tried_second, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     offer(fixture, 40, 0);
     while (request(fixture, 39, false) < 0) { /* the one live endpoint is found */
     }
@@ -194,7 +194,7 @@ TEST(the_last_successful_backend_is_tried_second, set_up, tear_down)
 
 TEST(suspects_come_after_those_that_broke_and_before_those_that_refuse, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_balance_tries tries = {0};
     struct hm_table_endpoint chosen;
     offer(fixture, 2, 1);
@@ -210,7 +210,7 @@ TEST(suspects_come_after_those_that_broke_and_before_those_that_refuse, set_up, 
 
 TEST(a_single_endpoint_is_always_tried, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     offer(fixture, 1, 0);
     for (int i = 0; i < 5; i++) {
         assert_int_equal(request(fixture, 1, false), -1);
@@ -246,7 +246,7 @@ static bool tries_first(struct fixture *fixture, uint8_t last, enum hm_balance_e
 /* Endpoints of other services may share a hash cell with this endpoint. */
 TEST(failures_of_others_do_not_count, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     for (uint32_t n = 0; n < 8 * HM_BALANCE_CELLS; n++) {
         offer_numbers(fixture, &n, 1);
         (void)tries_first(fixture, 0, HM_BALANCE_FAILED);
@@ -279,7 +279,7 @@ static void offer_alone(struct fixture *fixture, uint32_t number)
  * machine that is healthy or has just restarted. */
 TEST(silence_is_that_of_one_endpoint, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_table_endpoint chosen;
     for (uint32_t i = 0; i < 300; i++) {
         offer_alone(fixture, i);
@@ -302,7 +302,7 @@ TEST(silence_is_that_of_one_endpoint, set_up, tear_down)
 
 TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_balance_tries first = {0}, tries = {0};
     struct hm_table_endpoint chosen;
     offer(fixture, 2, 0);
@@ -331,7 +331,7 @@ TEST(an_unresponsive_service_is_probed_each_second, set_up, tear_down)
 /* nginx passes the last response on if no other endpoint is left. */
 TEST(reports_whether_others_are_left, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_table_endpoint chosen;
     for (unsigned count = 1; count <= 5; count++) {
         struct hm_balance_tries tries = {0};
@@ -363,7 +363,7 @@ TEST(reports_whether_others_are_left, set_up, tear_down)
 
 TEST(knows_what_was_removed, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_draft draft = {0};
     for (unsigned i = 0; i < 600; i++) {
         unsigned n = i * 7 % 600; /* in any order */
@@ -387,7 +387,7 @@ TEST(knows_what_was_removed, set_up, tear_down)
  * marked down, has come back. */
 TEST(a_backend_that_refused_is_retried, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     offer(fixture, 2, 0);
     for (int i = 0; i < 100; i++) {
         assert_int_equal(request(fixture, 2, false), -2);
@@ -445,7 +445,7 @@ static void offer_again(struct fixture *fixture, unsigned passing, unsigned susp
 
 TEST(a_recovered_backend_gets_requests, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_balance_tries late = {0};
     struct hm_table_endpoint chosen;
     offer(fixture, 1, 0);
@@ -480,7 +480,7 @@ static void offer_unseen(struct fixture *fixture, bool unseen)
 
 TEST(a_backend_that_listens_late_gets_requests, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     HM_LOCAL(hm_buf, old);
     struct hm_route before, after;
     offer_unseen(fixture, true);
@@ -516,7 +516,7 @@ static bool wakes(struct fixture *fixture, struct hm_balance_tries *tries)
 
 TEST(requests_wait_for_an_endpoint, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_balance_tries first = {0}, second = {0}, other = {0};
     offer(fixture, 1, 0);
     fixture->target.wait_ms = 10000;
@@ -538,7 +538,7 @@ TEST(requests_wait_for_an_endpoint, set_up, tear_down)
 
 TEST(a_page_that_breaks_connections_blocks_no_client, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     offer(fixture, 1, 0);
     fixture->target.wait_ms = 10000;
     for (int i = 0; i < 20; i++) {
@@ -549,7 +549,7 @@ TEST(a_page_that_breaks_connections_blocks_no_client, set_up, tear_down)
 
 TEST(requests_wait_while_a_service_is_withdrawn, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_balance_tries late = {0}, tries = {0};
     struct hm_table_endpoint chosen;
     struct hm_route before, none = {0};
@@ -574,7 +574,7 @@ TEST(requests_wait_while_a_service_is_withdrawn, set_up, tear_down)
 
 TEST(workers_learn_from_each_other, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     offer(fixture, 2, 0);
     fail_first(fixture);
     fixture->now -= 3; /* another worker, whose clock is read less often */
@@ -588,7 +588,7 @@ TEST(workers_learn_from_each_other, set_up, tear_down)
 
 TEST(fails_count_as_in_nginx, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     offer(fixture, 2, 0);
     fixture->target.max_fails = 2;
     fail_first(fixture);
@@ -637,7 +637,7 @@ static int share_of_first(struct fixture *fixture, const uint32_t weights[2], si
 
 TEST(shares_are_the_weights_at_any_load, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     const uint32_t light[] = {10, 100}, half[] = {50, 100}, even[] = {10, 10};
     assert_in_range(share_of_first(fixture, light, 1, 0), 820, 1000); /* 909 are due */
     assert_in_range(share_of_first(fixture, half, 1, 0), 3200, 3470); /* 3,333 */
@@ -663,7 +663,7 @@ static void assert_near(double got, double wanted, double error)
 #define FAR  2
 
 /* Client and instance 1 are in Stockholm, 2 is in Frankfurt and 3 in New York. */
-static const struct hm_location places[] = {
+static const struct hm_location locations[] = {
     {59.33, 18.06}, {59.33, 18.06}, {50.11, 8.68}, {40.71, -74.01}};
 
 static struct hm_table_endpoint located(uint8_t number)
@@ -672,12 +672,12 @@ static struct hm_table_endpoint located(uint8_t number)
         .addr = {.family = 4, .ip = {10, 0, 0, number}, .port = 80},
         .host = hm_name_of("host-0"),
         .is_located = true,
-        .location = places[number]};
+        .location = locations[number]};
     endpoint.host.text[5] = (char)('0' + number);
     return endpoint;
 }
 
-static void offer_places(struct fixture *fixture, struct hm_endpoint_counts *counts)
+static void offer_located_endpoints(struct fixture *fixture, struct hm_endpoint_counts *counts)
 {
     struct hm_draft draft = {0};
     for (uint8_t i = 1; i <= 3; i++) {
@@ -689,7 +689,7 @@ static void offer_places(struct fixture *fixture, struct hm_endpoint_counts *cou
                                                 .factors = {0.01, 1, 0.02, 1000},
                                                 .counts = counts,
                                                 .is_located = true,
-                                                .client = places[0]};
+                                                .client = locations[0]};
 }
 
 static const struct hm_score *score_of(struct fixture *fixture, uint8_t number)
@@ -710,18 +710,18 @@ static void count_answer(struct fixture *fixture, struct hm_endpoint_counts *cou
 {
     struct hm_addr addr = located(number).addr;
     const struct hm_name *service = &fixture->target.service;
-    struct hm_endpoint_count *place =
+    struct hm_endpoint_count *slot =
         hm_endpoint_counts_find(counts, service, hm_hash_name_nocase(service), &addr, fixture->now);
-    hm_endpoint_counts_add(counts, place, fixture->now, took, took, failed);
+    hm_endpoint_counts_add(counts, slot, fixture->now, took, took, failed);
 }
 
 TEST(the_score_is_of_four_figures, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
     struct hm_balance_tries tries = {0};
     struct hm_table_endpoint chosen;
-    offer_places(fixture, counts);
+    offer_located_endpoints(fixture, counts);
     assert_near(score_of(fixture, NEAR)->score, 1000, 1e-6); /* as nothing is known */
     assert_near(score_of(fixture, FAR)->figures[HM_DISTANCE_KM], 1183, 10);
     counts->round = 100;
@@ -753,7 +753,7 @@ TEST(the_score_is_of_four_figures, set_up, tear_down)
     assert_near(score_of(fixture, FAR)->figures[HM_DISTANCE_KM], 0, 0);
     assert_true(counts->wants_location && counts->wants_delays);
     counts->is_located = true;
-    counts->location = places[3];
+    counts->location = locations[3];
     assert_near(score_of(fixture, 3)->figures[HM_DISTANCE_KM], 0, 0);
     assert_near(score_of(fixture, NEAR)->figures[HM_DISTANCE_KM], 6320, 20);
     free(counts);
@@ -761,10 +761,10 @@ TEST(the_score_is_of_four_figures, set_up, tear_down)
 
 TEST(the_near_one_is_the_best_of_suspected_ones, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
     struct hm_draft draft = {0};
-    offer_places(fixture, counts);
+    offer_located_endpoints(fixture, counts);
     for (uint8_t i = 1; i <= 3; i++) {
         struct hm_table_endpoint endpoint = located(i);
         endpoint.state = HM_TABLE_SUSPECT;
@@ -794,7 +794,7 @@ static int share_of_near(struct fixture *fixture, struct hm_endpoint_counts *cou
     } flights[1000];
     unsigned hits = 0;
     for (unsigned i = 0; i < seconds * 100; i++, fixture->now += 10) {
-        size_t place = 0;
+        size_t slot = 0;
         for (size_t j = 0; j < 1000; j++) {
             if (flights[j].tries.count && flights[j].until <= fixture->now) {
                 uint8_t number = flights[j].tries.tried[0].ip[3];
@@ -807,15 +807,15 @@ static int share_of_near(struct fixture *fixture, struct hm_endpoint_counts *cou
                 flights[j].tries.count = 0;
             }
             if (flights[j].until <= fixture->now) {
-                place = j;
+                slot = j;
             }
         }
         struct hm_table_endpoint chosen;
-        flights[place].tries = (struct hm_balance_tries){0};
-        assert_int_equal(choose(fixture, &flights[place].tries, &chosen), HM_OK);
+        flights[slot].tries = (struct hm_balance_tries){0};
+        assert_int_equal(choose(fixture, &flights[slot].tries, &chosen), HM_OK);
         hits += chosen.addr.ip[3] == NEAR;
-        flights[place].since = fixture->now;
-        flights[place].until = fixture->now + (chosen.addr.ip[3] == NEAR ? near_ms : far_ms);
+        flights[slot].since = fixture->now;
+        flights[slot].until = fixture->now + (chosen.addr.ip[3] == NEAR ? near_ms : far_ms);
     }
     for (size_t i = 0; i < 1000; i++) {
         if (flights[i].tries.count) {
@@ -835,9 +835,9 @@ static int near_share(struct fixture *fixture, struct hm_endpoint_counts *counts
 
 TEST(requests_leave_a_region_that_is_slow, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
-    offer_places(fixture, counts);
+    offer_located_endpoints(fixture, counts);
     assert_in_range(near_share(fixture, counts, 20, 5, 0), 95, 100);
     assert_in_range(near_share(fixture, counts, 1000, 30, 0), 0, 3);
     (void)near_share(fixture, counts, 20, 60, 0);
@@ -847,10 +847,10 @@ TEST(requests_leave_a_region_that_is_slow, set_up, tear_down)
 
 TEST(a_page_that_fails_everywhere_marks_no_backend_down, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
     for (uint64_t broken = 5; broken <= 50; broken += 15) {
-        offer_places(fixture, counts);
+        offer_located_endpoints(fixture, counts);
         for (uint8_t i = 1; i <= 3; i++) { /* all are known to be well */
             for (int j = 0; j < 20; j++) {
                 count_answer(fixture, counts, i, 20, false);
@@ -868,9 +868,9 @@ TEST(a_page_that_fails_everywhere_marks_no_backend_down, set_up, tear_down)
 /* Errors are fast. If pages are slow, a failing instance must not attract all clients. */
 TEST(a_backend_that_fails_fast_attracts_no_requests, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_endpoint_counts *counts = calloc(1, sizeof *counts);
-    offer_places(fixture, counts);
+    offer_located_endpoints(fixture, counts);
     for (hm_ms far = 50; far <= 5000; far *= 10) {
         (void)share_of_near(fixture, counts, far, far, 20, 0);
         assert_in_range(share_of_near(fixture, counts, 1, far, 60, ONLY_NEAR), 0, 5);
@@ -882,7 +882,7 @@ TEST(a_backend_that_fails_fast_attracts_no_requests, set_up, tear_down)
 
 TEST(of_many_instances_some_are_sampled, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_balance_tries tries = {0};
     struct hm_table_endpoint chosen;
     unsigned sum = 0;

@@ -81,8 +81,8 @@ TEST(test_two_slots)
     uint64_t requests;
     count_request(counts, 1, 1000);
     for (size_t i = 0; i < HM_ENDPOINT_SLOTS; i++) {
-        if (counts->places[i].key) {
-            counts->places[(i + 1) % HM_ENDPOINT_SLOTS] = counts->places[i];
+        if (counts->slots[i].key) {
+            counts->slots[(i + 1) % HM_ENDPOINT_SLOTS] = counts->slots[i];
             break;
         }
     }

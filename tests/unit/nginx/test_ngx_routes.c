@@ -113,7 +113,7 @@ static struct hm_route follow(struct fixture *fixture, const char *vhost)
 
 TEST(states_follow_checks_and_drains, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
     add_host(fixture, 1, "unchecked", &web);
     web.checked = true;
@@ -152,7 +152,7 @@ TEST(states_follow_checks_and_drains, set_up, tear_down)
 
 TEST(only_the_local_host_routes_to_a_local_network, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_link_addr docker = {
         .addr = {.family = 4, .ip = {172, 17, 0, 1}}, .prefix_bits = 16, .inner = true};
     struct hm_label container[] = {{hm_name_of("own-address=172.17.0.2")}};
@@ -212,7 +212,7 @@ static unsigned hosts_of(struct fixture *fixture, const char *vhost)
 
 TEST(a_site_has_the_instances_that_claim_it, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_domain a[] = {{hm_bytes_of_text("a.example")}};
     struct hm_domain both[] = {{hm_bytes_of_text("b.example")}, a[0]};
     struct hm_service web = {
@@ -242,7 +242,7 @@ TEST(a_site_has_the_instances_that_claim_it, set_up, tear_down)
 
 TEST(a_suspected_host_comes_last, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
     struct hm_id id = {{1}};
     add_host(fixture, 1, "a", &web);
@@ -278,7 +278,7 @@ static void brake(struct fixture *fixture, struct hm_id id)
 
 TEST(the_brake_keeps_what_was_removed, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
     struct hm_table_endpoint endpoint;
     struct hm_id id = {{1}};
@@ -296,7 +296,7 @@ TEST(the_brake_keeps_what_was_removed, set_up, tear_down)
 
 TEST(a_virtual_host_outlives_its_instances, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_service gone = {.name = hm_name_of("gone"), .port = 8080, .weight = 10};
     struct hm_host_state empty = {.host = {{1}}, .version = {1, 2}};
     struct hm_message config = {.kind = HM_MSG_host_config};
@@ -315,7 +315,7 @@ TEST(a_virtual_host_outlives_its_instances, set_up, tear_down)
 /* A host tag sets the location of the host's instances, even if only the tag changes. */
 TEST(the_location_is_a_tag, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
     struct hm_table_endpoint endpoint;
     add_host(fixture, 1, "a", &web);
@@ -343,7 +343,7 @@ TEST(the_location_is_a_tag, set_up, tear_down)
 /* One full scan removes the routes that the previous process left and the cluster no longer has. */
 TEST(all_may_have_changed, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_service web = {.name = hm_name_of("web"), .port = 8080, .weight = 10};
     struct hm_draft draft = {0};
     struct hm_route route;
@@ -395,7 +395,7 @@ static bool is_routed(struct fixture *fixture, const char *path)
 
 TEST(invalid_routes_are_ignored, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 1, "route=/a\nonly=nobody");
     add_intra(fixture, 2, "route=/b=api");
@@ -407,7 +407,7 @@ TEST(invalid_routes_are_ignored, set_up, tear_down)
 
 TEST(too_many_long_routes_do_not_displace_the_allowlist, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     char tag[HM_TAG_BYTES_MAX + 1];
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 100, "allow=192.0.2.0/24");
@@ -424,7 +424,7 @@ TEST(too_many_long_routes_do_not_displace_the_allowlist, set_up, tear_down)
 
 TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_route first;
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 1, "other");
@@ -446,7 +446,7 @@ TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
 
 TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_bytes site = hm_bytes_of_text("intra.example");
     struct hm_route route;
     HM_LOCAL(hm_buf, reserved);
@@ -467,7 +467,7 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
 
 TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     static struct hm_balance_known known;
     static struct hm_balance balance;
     struct hm_balance_target target = {.service = hm_name_of("green"), .wait_ms = 10000};
@@ -491,7 +491,7 @@ TEST(clients_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
 
 TEST(an_invalid_list_closes_a_site, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 1, "allow=private,office");
     assert_false(allows_colleague(fixture));
@@ -499,7 +499,7 @@ TEST(an_invalid_list_closes_a_site, set_up, tear_down)
 
 TEST(the_former_tag_closes_a_site, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     add_vhost(fixture, "intra.example", "intra");
     add_intra(fixture, 1, "only=inside"); /* old name */
     assert_false(allows_colleague(fixture));
@@ -507,7 +507,7 @@ TEST(the_former_tag_closes_a_site, set_up, tear_down)
 
 TEST(too_many_lists_close_a_site, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     char tag[64];
     add_vhost(fixture, "intra.example", "intra");
     for (uint8_t i = 1; i <= 250; i++) { /* duplicates count once */
@@ -520,7 +520,7 @@ TEST(too_many_lists_close_a_site, set_up, tear_down)
 
 TEST(a_full_table_drops_a_site_whose_rules_find_no_space, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_name other = hm_name_of("other");
     struct hm_route route;
     HM_LOCAL(hm_buf, bytes);

@@ -46,7 +46,7 @@ static int tear_down(void **state)
 
 TEST(no_cookie_selects_a_failing_backend, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_balance_tries tries = {0};
     fixture->target.cookie_count = 1;
     fixture->target.cookies[0] = hm_balance_cookie(&fixture->endpoint);
@@ -56,7 +56,7 @@ TEST(no_cookie_selects_a_failing_backend, set_up, tear_down)
 
 TEST(a_service_that_lost_its_site_is_removed, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     for (fixture->target.site = SITE; fixture->target.site <= SITE + 1; fixture->target.site++) {
         assert_int_equal(
             hm_balance_standing(&fixture->table, &fixture->target, &fixture->endpoint.addr),

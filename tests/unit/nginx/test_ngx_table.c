@@ -16,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-struct place {
+struct fixture {
     char dir[64];
     char path[80];
     struct hm_table table;
@@ -25,32 +25,32 @@ struct place {
 
 static int set_up(void **state)
 {
-    struct place *place = calloc(1, sizeof *place);
-    snprintf(place->dir, sizeof place->dir, "/tmp/hm-table-XXXXXX");
-    assert_non_null(mkdtemp(place->dir));
-    snprintf(place->path, sizeof place->path, "%s/table", place->dir);
-    assert_int_equal(hm_table_create(&place->table), HM_OK);
-    assert_int_equal(hm_writer_open(&place->writer, &place->table), HM_OK);
-    *state = place;
+    struct fixture *fixture = calloc(1, sizeof *fixture);
+    snprintf(fixture->dir, sizeof fixture->dir, "/tmp/hm-table-XXXXXX");
+    assert_non_null(mkdtemp(fixture->dir));
+    snprintf(fixture->path, sizeof fixture->path, "%s/table", fixture->dir);
+    assert_int_equal(hm_table_create(&fixture->table), HM_OK);
+    assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
+    *state = fixture;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    struct place *place = *state;
-    hm_writer_close(&place->writer);
-    hm_table_close(&place->table);
-    unlink(place->path);
-    assert_int_equal(rmdir(place->dir), 0); /* nothing else was left there */
-    free(place);
+    struct fixture *fixture = *state;
+    hm_writer_close(&fixture->writer);
+    hm_table_close(&fixture->table);
+    unlink(fixture->path);
+    assert_int_equal(rmdir(fixture->dir), 0); /* nothing else was left there */
+    free(fixture);
     return 0;
 }
 
 /* Opens a new writer, as after the previous writer's process has exited. */
-static void next_writer(struct place *place)
+static void next_writer(struct fixture *fixture)
 {
-    hm_writer_close(&place->writer);
-    assert_int_equal(hm_writer_open(&place->writer, &place->table), HM_OK);
+    hm_writer_close(&fixture->writer);
+    assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
 }
 
 static enum hm_status put_many(struct hm_writer *writer, const char *name, uint32_t count,
@@ -68,7 +68,7 @@ static enum hm_status put_many(struct hm_writer *writer, const char *name, uint3
 
 TEST(shows_what_was_put, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     struct hm_draft draft = {0};
     struct hm_route web, route;
     struct hm_table_endpoint endpoint;
@@ -76,16 +76,16 @@ TEST(shows_what_was_put, set_up, tear_down)
     draft_endpoint(&draft, "10.0.0.1:80", 1, HM_TABLE_DRAINING);
     draft_endpoint(&draft, "10.0.0.2:80", 70000, HM_TABLE_SUSPECT);
     draft_endpoint(&draft, "[2001:db8::1]:8080", 0, HM_TABLE_PASSING);
-    assert_int_equal(put_service(&place->writer, "web", &draft), HM_OK);
+    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
     draft_endpoint(&draft, "10.0.0.3:80", 5, HM_TABLE_SUSPECT);
     draft_endpoint(&draft, "10.0.0.3:80", 6, HM_TABLE_PASSING); /* the later duplicate wins */
-    assert_int_equal(put_service(&place->writer, "Api", &draft), HM_OK);
-    put_vhost(&place->writer, "Shop.Example", "web");
+    assert_int_equal(put_service(&fixture->writer, "Api", &draft), HM_OK);
+    put_vhost(&fixture->writer, "Shop.Example", "web");
 
-    assert_true(find_route(&place->table, HM_ROUTE_VHOST, "shop.EXAMPLE", &route));
+    assert_true(find_route(&fixture->table, HM_ROUTE_VHOST, "shop.EXAMPLE", &route));
     struct hm_name service = hm_route_service(&route);
     assert_true(hm_name_is(&service, "web"));
-    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "WEB", &web));
+    assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "WEB", &web));
     assert_int_equal(web.counts[HM_TABLE_PASSING], 1);
     assert_int_equal(web.counts[HM_TABLE_SUSPECT], 1);
     assert_int_equal(web.counts[HM_TABLE_DRAINING], 1);
@@ -94,100 +94,100 @@ TEST(shows_what_was_put, set_up, tear_down)
     assert_int_equal(endpoint.weight, 1);
     assert_true(hm_route_endpoint(&web, 1, &endpoint));
     assert_int_equal(endpoint.weight, HM_TABLE_WEIGHT_MAX);
-    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "api", &route));
+    assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "api", &route));
     assert_int_equal(route.weights[HM_TABLE_PASSING], 6);
     assert_int_equal(route.counts[HM_TABLE_SUSPECT], 0);
     assert_true(hm_bytes_equal(hm_route_name(&route), hm_bytes_of_text("Api")));
-    assert_false(find_route(&place->table, HM_ROUTE_SERVICE, "shop.example", &route));
+    assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "shop.example", &route));
 
     struct hm_route_key key = key_of(HM_ROUTE_SERVICE, "aPI");
-    hm_writer_remove(&place->writer, &key);
-    assert_false(find_route(&place->table, HM_ROUTE_SERVICE, "api", &route));
-    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "web", &route));
+    hm_writer_remove(&fixture->writer, &key);
+    assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "api", &route));
+    assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "web", &route));
 }
 
 TEST(a_reader_notices_that_it_was_overtaken, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     struct hm_table_reading reading;
-    put_many(&place->writer, "web", 10, 1);
-    assert_true(hm_table_begin(&place->table, &reading));
-    put_many(&place->writer, "web", 10, 2); /* written next to the old version */
+    put_many(&fixture->writer, "web", 10, 1);
+    assert_true(hm_table_begin(&fixture->table, &reading));
+    put_many(&fixture->writer, "web", 10, 2); /* written next to the old version */
     assert_true(hm_table_end(&reading));
-    put_many(&place->writer, "web", 10, 3); /* overwrites the first version */
+    put_many(&fixture->writer, "web", 10, 3); /* overwrites the first version */
     assert_false(hm_table_end(&reading));
 }
 
 TEST(a_change_costs_what_it_is_large, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     char name[16];
     for (int i = 0; i < 2000; i++) {
         snprintf(name, sizeof name, "s%d", i);
-        assert_int_equal(put_many(&place->writer, name, 50, 1), HM_OK);
+        assert_int_equal(put_many(&fixture->writer, name, 50, 1), HM_OK);
     }
-    uint64_t bytes = hm_table_details(&place->table).bytes;
-    hm_buf_clear(&place->writer.changes);
-    put_many(&place->writer, "s700", 50, 1);
-    assert_int_equal(place->writer.changes.size, 0); /* the same again */
-    put_many(&place->writer, "s700", 50, 2);
-    assert_in_range(place->writer.changes.size, 50 * 36, 50 * 40);
+    uint64_t bytes = hm_table_details(&fixture->table).bytes;
+    hm_buf_clear(&fixture->writer.changes);
+    put_many(&fixture->writer, "s700", 50, 1);
+    assert_int_equal(fixture->writer.changes.size, 0); /* the same again */
+    put_many(&fixture->writer, "s700", 50, 2);
+    assert_in_range(fixture->writer.changes.size, 50 * 36, 50 * 40);
     for (uint32_t i = 0; i < 20000; i++) {
         snprintf(name, sizeof name, "s%u", i % 50);
-        assert_int_equal(put_many(&place->writer, name, 40 + i % 20, 1), HM_OK);
-        hm_buf_clear(&place->writer.changes);
+        assert_int_equal(put_many(&fixture->writer, name, 40 + i % 20, 1), HM_OK);
+        hm_buf_clear(&fixture->writer.changes);
     }
     for (uint32_t i = 0; i < 20000; i++) { /* names that come and go */
         snprintf(name, sizeof name, "t%u", i);
         struct hm_route_key key = key_of(HM_ROUTE_SERVICE, name);
-        assert_int_equal(put_many(&place->writer, name, 1, 1), HM_OK);
-        hm_writer_remove(&place->writer, &key);
-        hm_buf_clear(&place->writer.changes);
+        assert_int_equal(put_many(&fixture->writer, name, 1, 1), HM_OK);
+        hm_writer_remove(&fixture->writer, &key);
+        hm_buf_clear(&fixture->writer.changes);
     }
-    assert_in_range(hm_table_details(&place->table).bytes, bytes, bytes + (1 << 20));
+    assert_in_range(hm_table_details(&fixture->table).bytes, bytes, bytes + (1 << 20));
 }
 
 /* A full table still accepts removals, and changes that need no more space. */
 TEST(a_full_table_takes_removals, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     struct hm_route route;
     char name[16];
     int count = 0;
-    place->table.map_bytes = 1 << 20;
+    fixture->table.map_bytes = 1 << 20;
     do {
         snprintf(name, sizeof name, "s%d", count++);
-    } while (put_many(&place->writer, name, 50, 1) == HM_OK);
+    } while (put_many(&fixture->writer, name, 50, 1) == HM_OK);
     assert_in_range(count, 200, 1000);
-    assert_int_equal(put_many(&place->writer, "s1", 5000, 1), HM_FULL);
-    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "s1", &route));
+    assert_int_equal(put_many(&fixture->writer, "s1", 5000, 1), HM_FULL);
+    assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "s1", &route));
     assert_int_equal(route.endpoint_count, 50);
     for (int i = 0; i < count - 1; i++) {
         snprintf(name, sizeof name, "s%d", i);
-        assert_int_equal(put_many(&place->writer, name, 49, 2), HM_OK);
-        assert_true(find_route(&place->table, HM_ROUTE_SERVICE, name, &route));
+        assert_int_equal(put_many(&fixture->writer, name, 49, 2), HM_OK);
+        assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, name, &route));
         assert_int_equal(route.endpoint_count, 49);
     }
     for (int i = 0; i < count / 2; i++) {
         snprintf(name, sizeof name, "s%d", i);
         struct hm_route_key key = key_of(HM_ROUTE_SERVICE, name);
-        hm_writer_remove(&place->writer, &key);
-        assert_false(find_route(&place->table, HM_ROUTE_SERVICE, name, &route));
+        hm_writer_remove(&fixture->writer, &key);
+        assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, name, &route));
     }
-    assert_int_equal(put_many(&place->writer, "new", 50, 1), HM_OK);
-    next_writer(place); /* finds the same free space */
-    assert_int_equal(put_many(&place->writer, "newer", 50, 1), HM_OK);
-    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "new", &route));
+    assert_int_equal(put_many(&fixture->writer, "new", 50, 1), HM_OK);
+    next_writer(fixture); /* finds the same free space */
+    assert_int_equal(put_many(&fixture->writer, "newer", 50, 1), HM_OK);
+    assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "new", &route));
 }
 
 TEST(one_process_writes, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     int status;
     pid_t pid = fork();
     if (pid == 0) {
         struct hm_writer writer;
-        _exit(hm_writer_open(&writer, &place->table) == HM_BUSY ? 0 : 1);
+        _exit(hm_writer_open(&writer, &fixture->table) == HM_BUSY ? 0 : 1);
     }
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
@@ -196,13 +196,13 @@ TEST(one_process_writes, set_up, tear_down)
 /* nginx workers inherit the mapping from a process that has closed its writer. */
 TEST(readers_cannot_write, set_up, tear_down)
 {
-    struct place *place = *given;
-    assert_int_equal(put_many(&place->writer, "web", 3, 1), HM_OK);
-    hm_writer_close(&place->writer);
-    const struct hm_table *table = &place->table;
+    struct fixture *fixture = *test_state;
+    assert_int_equal(put_many(&fixture->writer, "web", 3, 1), HM_OK);
+    hm_writer_close(&fixture->writer);
+    const struct hm_table *table = &fixture->table;
     assert_int_equal(mprotect(table->map, table->map_bytes, PROT_READ | PROT_WRITE), -1);
-    next_writer(place);
-    assert_int_equal(put_many(&place->writer, "web", 4, 1), HM_OK);
+    next_writer(fixture);
+    assert_int_equal(put_many(&fixture->writer, "web", 4, 1), HM_OK);
 }
 
 /* ---- readers beside a writer in another process ---- */
@@ -275,13 +275,13 @@ static void wait_for(int begun)
 
 TEST(readers_never_see_a_mixture, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     int begun, result = 0;
-    hm_writer_close(&place->writer);
-    pid_t writer = start_writer(&place->table, &begun);
+    hm_writer_close(&fixture->writer);
+    pid_t writer = start_writer(&fixture->table, &begun);
     wait_for(begun);
     for (int i = 0; i < 20000 && result == 0; i++) {
-        result = check_round(&place->table);
+        result = check_round(&fixture->table);
     }
     kill(writer, SIGKILL);
     waitpid(writer, NULL, 0);
@@ -290,22 +290,22 @@ TEST(readers_never_see_a_mixture, set_up, tear_down)
 
 TEST(a_killed_writer_blocks_no_reader, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     struct hm_random random;
     hm_random_init(&random, 1);
-    hm_writer_close(&place->writer);
+    hm_writer_close(&fixture->writer);
     for (int i = 0; i < 100; i++) {
         int begun;
-        pid_t writer = start_writer(&place->table, &begun);
+        pid_t writer = start_writer(&fixture->table, &begun);
         wait_for(begun);
         for (uint64_t reads = hm_random_below(&random, 40); reads; reads--) {
-            assert_int_equal(check_round(&place->table), 0);
+            assert_int_equal(check_round(&fixture->table), 0);
         }
         kill(writer, SIGKILL);
         waitpid(writer, NULL, 0);
-        assert_int_equal(check_round(&place->table), 0);
+        assert_int_equal(check_round(&fixture->table), 0);
     }
-    assert_in_range(hm_table_details(&place->table).bytes, 0, 8 << 20); /* no memory has leaked */
+    assert_in_range(hm_table_details(&fixture->table).bytes, 0, 8 << 20); /* no memory has leaked */
 }
 
 /* Performs every kind of lookup that a worker does. */
@@ -325,22 +325,22 @@ static void use(const struct hm_table *table, struct hm_balance *balance)
 /* Simulates the arbitrary bytes that a reader may see when the writer overtakes it. */
 TEST(any_bytes_are_survived, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     struct hm_random random;
     struct hm_balance *balance = calloc(1, sizeof *balance);
     hm_balance_init(balance, calloc(1, sizeof *balance->known), 1);
     hm_random_init(&random, 2);
-    put_many(&place->writer, "web", 30, 1);
-    put_vhost(&place->writer, "shop.example", "web");
-    size_t used = place->writer.end;
-    uint32_t *words = (uint32_t *)(void *)place->table.map;
+    put_many(&fixture->writer, "web", 30, 1);
+    put_vhost(&fixture->writer, "shop.example", "web");
+    size_t used = fixture->writer.end;
+    uint32_t *words = (uint32_t *)(void *)fixture->table.map;
     uint32_t values[] = {0, 1, UINT32_MAX, UINT32_MAX - 1, 0x80000000u, 65, (uint32_t)used};
     uint8_t *saved = malloc(used);
     memcpy(saved, words, used);
     for (size_t i = 2; i < used / 4; i += i == 8 ? 1016 : 1) { /* the size is never rewritten */
         for (size_t j = 0; j < sizeof values / sizeof *values; j++) {
             words[i] = values[j];
-            use(&place->table, balance);
+            use(&fixture->table, balance);
         }
         memcpy(words, saved, used);
     }
@@ -349,7 +349,7 @@ TEST(any_bytes_are_survived, set_up, tear_down)
             words[1024 + hm_random_below(&random, used / 4 - 1024)] =
                 (uint32_t)hm_random_below(&random, 300);
         }
-        use(&place->table, balance);
+        use(&fixture->table, balance);
         memcpy(words, saved, used);
     }
     free(saved);
@@ -359,13 +359,13 @@ TEST(any_bytes_are_survived, set_up, tear_down)
 
 TEST(reports_as_json, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     struct hm_buf out = {0};
     struct hm_draft draft = {0};
     draft_endpoint(&draft, "10.0.0.1:80", 2, HM_TABLE_SUSPECT);
-    assert_int_equal(put_service(&place->writer, "w\"b\n", &draft), HM_OK);
-    put_vhost(&place->writer, "shop.example", "web");
-    assert_int_equal(hm_table_json(&place->table, &out), HM_OK);
+    assert_int_equal(put_service(&fixture->writer, "w\"b\n", &draft), HM_OK);
+    put_vhost(&fixture->writer, "shop.example", "web");
+    assert_int_equal(hm_table_json(&fixture->table, &out), HM_OK);
     hm_buf_append(&out, "", 1);
     assert_non_null(strstr((char *)out.data, "{\"generation\":2,\"complete\":false,"));
     assert_non_null(strstr((char *)out.data,
@@ -387,13 +387,13 @@ static enum hm_status write_file(struct hm_table_file *file, struct hm_writer *w
 }
 
 /* Reads the file as a newly started process would. */
-static enum hm_status read_file(const struct place *place, const char *service, uint32_t *endpoints,
-                                bool *is_complete)
+static enum hm_status read_file(const struct fixture *fixture, const char *service,
+                                uint32_t *endpoints, bool *is_complete)
 {
     struct hm_table table;
     struct hm_writer writer;
     struct hm_route route = {0};
-    struct hm_table_file file = {.path = place->path};
+    struct hm_table_file file = {.path = fixture->path};
     assert_int_equal(hm_table_create(&table), HM_OK);
     assert_int_equal(hm_writer_open(&writer, &table), HM_OK);
     enum hm_status status = hm_table_file_read(&file, &writer);
@@ -407,8 +407,8 @@ static enum hm_status read_file(const struct place *place, const char *service, 
 
 TEST(the_file_has_the_last_change, set_up, tear_down)
 {
-    struct place *place = *given;
-    struct hm_table_file file = {.path = place->path}, follower = file;
+    struct fixture *fixture = *test_state;
+    struct hm_table_file file = {.path = fixture->path}, follower = file;
     struct hm_table other;
     struct hm_writer follows;
     struct hm_route route;
@@ -416,16 +416,16 @@ TEST(the_file_has_the_last_change, set_up, tear_down)
     bool is_complete;
     assert_int_equal(hm_table_create(&other), HM_OK);
     assert_int_equal(hm_writer_open(&follows, &other), HM_OK);
-    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_NOT_FOUND);
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_NOT_FOUND);
     for (uint32_t round = 1; round < 400; round++) { /* through several files */
-        put_many(&place->writer, "web", round, 1);
-        put_vhost(&place->writer, round % 2 ? "odd.example" : "even.example", "web");
+        put_many(&fixture->writer, "web", round, 1);
+        put_vhost(&fixture->writer, round % 2 ? "odd.example" : "even.example", "web");
         struct hm_route_key key =
             key_of(HM_ROUTE_VHOST, round % 2 ? "even.example" : "odd.example");
-        hm_writer_remove(&place->writer, &key);
-        assert_int_equal(write_file(&file, &place->writer), HM_OK);
+        hm_writer_remove(&fixture->writer, &key);
+        assert_int_equal(write_file(&file, &fixture->writer), HM_OK);
         if (round % 50 == 0) {
-            assert_int_equal(read_file(place, "web", &count, &is_complete), HM_OK);
+            assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_OK);
             assert_int_equal(count, round);
             assert_true(is_complete);
         }
@@ -446,65 +446,65 @@ TEST(the_file_has_the_last_change, set_up, tear_down)
 
 TEST(a_corrupt_file_yields_its_valid_entries, set_up, tear_down)
 {
-    struct place *place = *given;
-    struct hm_table_file file = {.path = place->path};
+    struct fixture *fixture = *test_state;
+    struct hm_table_file file = {.path = fixture->path};
     uint32_t count;
     bool is_complete;
-    put_many(&place->writer, "web", 10, 1);
-    assert_int_equal(write_file(&file, &place->writer), HM_OK);
+    put_many(&fixture->writer, "web", 10, 1);
+    assert_int_equal(write_file(&file, &fixture->writer), HM_OK);
     off_t size = (off_t)(16 + file.bytes);
-    put_many(&place->writer, "web", 20, 1);
-    assert_int_equal(write_file(&file, &place->writer), HM_OK);
+    put_many(&fixture->writer, "web", 20, 1);
+    assert_int_equal(write_file(&file, &fixture->writer), HM_OK);
     hm_table_file_close(&file);
-    assert_int_equal(truncate(place->path, size + 100), 0); /* the power failed */
-    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DAMAGED);
+    assert_int_equal(truncate(fixture->path, size + 100), 0); /* the power failed */
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_DAMAGED);
     assert_int_equal(count, 10);
     assert_true(is_complete);
-    assert_int_equal(truncate(place->path, size - 4), 0);
-    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DAMAGED);
+    assert_int_equal(truncate(fixture->path, size - 4), 0);
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_DAMAGED);
     assert_false(is_complete);
-    assert_int_equal(truncate(place->path, 5), 0);
-    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DAMAGED);
-    assert_int_equal(truncate(place->path, 1ll << 40), 0); /* all holes */
-    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DAMAGED);
-    int fd = open(place->path, O_WRONLY | O_TRUNC);
+    assert_int_equal(truncate(fixture->path, 5), 0);
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_DAMAGED);
+    assert_int_equal(truncate(fixture->path, 1ll << 40), 0); /* all holes */
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_DAMAGED);
+    int fd = open(fixture->path, O_WRONLY | O_TRUNC);
     assert_int_equal(write(fd, "hmtable9 and more", 17), 17);
     close(fd);
-    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_STALE);
-    unlink(place->path);
-    assert_int_equal(symlink("/etc/passwd", place->path), 0);
-    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_DENIED);
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_STALE);
+    unlink(fixture->path);
+    assert_int_equal(symlink("/etc/passwd", fixture->path), 0);
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_DENIED);
 }
 
 /* The table has its own shared memory, so file errors do not affect its readers. */
 TEST(a_missing_directory_for_the_file_is_harmless, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     struct hm_table_file nowhere = {.path = "/nonexistent/table"}, full = {.path = "/dev/full"};
-    struct hm_table_file file = {.path = place->path};
+    struct hm_table_file file = {.path = fixture->path};
     struct hm_route route;
     uint32_t count;
     bool is_complete;
-    put_many(&place->writer, "web", 10, 1);
-    assert_int_not_equal(write_file(&nowhere, &place->writer), HM_OK);
+    put_many(&fixture->writer, "web", 10, 1);
+    assert_int_not_equal(write_file(&nowhere, &fixture->writer), HM_OK);
     hm_table_file_close(&nowhere);
-    put_many(&place->writer, "web", 12, 1);
-    assert_int_equal(write_file(&file, &place->writer), HM_OK);
+    put_many(&fixture->writer, "web", 12, 1);
+    assert_int_equal(write_file(&file, &fixture->writer), HM_OK);
     full.writing = true; /* the disk fills while it is written */
     full.write_fd = open("/dev/full", O_WRONLY);
-    put_many(&place->writer, "web", 13, 1);
-    assert_int_equal(write_file(&full, &place->writer), HM_NO_SPACE);
+    put_many(&fixture->writer, "web", 13, 1);
+    assert_int_equal(write_file(&full, &fixture->writer), HM_NO_SPACE);
     assert_false(full.writing);
     hm_table_file_close(&full);
-    assert_int_equal(truncate(place->path, 0), 0);
-    assert_true(find_route(&place->table, HM_ROUTE_SERVICE, "web", &route));
+    assert_int_equal(truncate(fixture->path, 0), 0);
+    assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "web", &route));
     assert_int_equal(route.endpoint_count, 13);
     hm_table_file_close(&file);
-    assert_int_equal(write_file(&file, &place->writer), HM_OK); /* rewrites the whole table */
-    assert_int_equal(read_file(place, "web", &count, &is_complete), HM_OK);
+    assert_int_equal(write_file(&file, &fixture->writer), HM_OK); /* rewrites the whole table */
+    assert_int_equal(read_file(fixture, "web", &count, &is_complete), HM_OK);
     assert_int_equal(count, 13);
     hm_table_file_close(&file);
-    assert_int_not_equal(ftruncate(place->table.fd, 0), 0);
+    assert_int_not_equal(ftruncate(fixture->table.fd, 0), 0);
 }
 
 static bool has_domain(const struct hm_table *table, enum hm_route_kind kind, const char *name)
@@ -519,25 +519,25 @@ static bool has_domain(const struct hm_table *table, enum hm_route_kind kind, co
  * certificate matches only one label, as in browsers (RFC 6125). */
 TEST(a_wildcard_has_names, set_up, tear_down)
 {
-    struct place *place = *given;
+    struct fixture *fixture = *test_state;
     struct hm_buf route = {0};
     struct hm_route_key key = key_of(HM_ROUTE_CERTIFICATE, "*.shop.example");
-    put_vhost(&place->writer, "*.shop.example", "web");
+    put_vhost(&fixture->writer, "*.shop.example", "web");
     const struct hm_name since = hm_name_of("1798000000000");
     hm_route_put_certificate(&route, &key, &since, hm_bytes_of_text("its text"));
-    assert_int_equal(hm_writer_put(&place->writer, hm_buf_view(&route)), HM_OK);
+    assert_int_equal(hm_writer_put(&fixture->writer, hm_buf_view(&route)), HM_OK);
     hm_buf_fini(&route);
     for (enum hm_route_kind kind = HM_ROUTE_VHOST; kind <= HM_ROUTE_CERTIFICATE; kind++) {
-        assert_true(has_domain(&place->table, kind, "*.shop.example"));
-        assert_true(has_domain(&place->table, kind, "a.Shop.example"));
-        assert_false(has_domain(&place->table, kind, "shop.example"));
+        assert_true(has_domain(&fixture->table, kind, "*.shop.example"));
+        assert_true(has_domain(&fixture->table, kind, "a.Shop.example"));
+        assert_false(has_domain(&fixture->table, kind, "shop.example"));
     }
-    assert_true(has_domain(&place->table, HM_ROUTE_VHOST, "a.b.shop.example"));
-    assert_false(has_domain(&place->table, HM_ROUTE_CERTIFICATE, "a.b.shop.example"));
-    assert_false(has_domain(&place->table, HM_ROUTE_CERTIFICATE, "*.b.shop.example"));
+    assert_true(has_domain(&fixture->table, HM_ROUTE_VHOST, "a.b.shop.example"));
+    assert_false(has_domain(&fixture->table, HM_ROUTE_CERTIFICATE, "a.b.shop.example"));
+    assert_false(has_domain(&fixture->table, HM_ROUTE_CERTIFICATE, "*.b.shop.example"));
     struct hm_table_reading reading;
     struct hm_route found;
-    assert_true(hm_table_begin(&place->table, &reading) && hm_table_find(&reading, &key, &found));
+    assert_true(hm_table_begin(&fixture->table, &reading) && hm_table_find(&reading, &key, &found));
     assert_memory_equal(hm_route_text(&found).data, "its text", strlen("its text"));
     assert_string_equal(hm_route_service(&found).text, since.text);
 }

@@ -281,25 +281,26 @@ void answer_pull(struct world *world, uint8_t from, uint64_t position, size_t co
     answer_page(world, from, position, HOST_1, count, seq, true);
 }
 
-void lite_config_of(struct hm_buf *out, uint8_t place)
+void lite_config_of(struct hm_buf *out, uint8_t address_byte)
 {
-    struct hm_address address = {.addr = addr_at(place)};
+    struct hm_address address = {.addr = addr_at(address_byte)};
     hm_message_encode(
         out, &(struct hm_message){.kind = HM_MSG_host_config,
                                   .host_config = {.addresses = &address, .addresses_count = 1}});
 }
 
-void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot, uint8_t place)
+void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot,
+                           uint8_t address_byte)
 {
     struct hm_lite lite = {.id = peer_id(LITE),
                            .name = hm_name_of("cam"),
-                           .addr = addr_at(place),
+                           .addr = addr_at(address_byte),
                            .lease_holder = peer_id(PEER),
                            .joined = position};
     struct hm_buf config = {0};
     struct hm_buf values[2] = {{0}};
     char key[HM_ID_TEXT_BYTES];
-    lite_config_of(&config, place);
+    lite_config_of(&config, address_byte);
     hm_message_encode(
         &values[0], &(struct hm_message){.kind = HM_MSG_push,
                                          .push.state = {lite.id, {boot, 2}, hm_buf_view(&config)}});

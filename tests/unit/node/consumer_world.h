@@ -76,9 +76,10 @@ void event(struct world *world, uint8_t feed, uint64_t position, uint64_t index,
 void answer_page(struct world *world, uint8_t from, uint64_t position, uint8_t first, size_t count,
                  uint64_t seq, bool last);
 void answer_pull(struct world *world, uint8_t from, uint64_t position, size_t count, uint64_t seq);
-void lite_config_of(struct hm_buf *out, uint8_t place);
+void lite_config_of(struct hm_buf *out, uint8_t address_byte);
 /* Responds with a lite host that has been alive since `position`. */
-void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot, uint8_t place);
+void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot,
+                           uint8_t address_byte);
 uint64_t served(const struct world *world, uint8_t host);
 void start_from(struct world *world, const struct hm_disk_file *files, size_t count);
 void start(struct world *world);

@@ -197,7 +197,7 @@ static uint64_t seq_served(struct fixture *fixture, uint8_t number)
 
 TEST(higher_version_wins, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     join(fixture, 1, "a");
     commit(fixture, 1, 1, 1, config_of(&config, "web", NULL));
@@ -227,7 +227,7 @@ TEST(pushes_end_at_a_bound, set_up, tear_down)
     char text[HM_NAME_MAX + 1] = "";
     static struct hm_label tags[HM_TAGS_MAX];
     static struct hm_service services[400];
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     const struct hm_host_config large = {.services = services,
                                          .services_count = HM_COUNT(services)};
     memset(text, 'a', HM_NAME_MAX);
@@ -256,7 +256,7 @@ TEST(pushes_end_at_a_bound, set_up, tear_down)
 
 TEST(only_members_are_served, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_name name = hm_name_of("A");
     assert_int_equal(push(fixture, 1, 1, 1, config_of(&config, "web", NULL)), HM_NOT_FOUND);
@@ -279,7 +279,7 @@ TEST(only_members_are_served, set_up, tear_down)
 /* While the host is a member, its versions are not reset, even if it has no record. */
 TEST(nothing_regresses, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     join(fixture, 1, "a");
     assert_int_equal(push(fixture, 1, 1, 2, config_of(&config, "old", NULL)), HM_OK);
@@ -296,7 +296,7 @@ TEST(nothing_regresses, set_up, tear_down)
 /* A host rejoins without services. Its earlier push is dropped with its record. */
 TEST(a_push_counts_for_one_life, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_id id = id_of(1);
     join(fixture, 1, "a");
@@ -318,7 +318,7 @@ TEST(a_push_counts_for_one_life, set_up, tear_down)
 /* A service is up while one of its instances is healthy, wherever that is. */
 TEST(all_are_counted, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     const struct hm_name *down[4];
     struct hm_service_counts_tally tally = {.down = down, .down_max = HM_COUNT(down)};
@@ -363,7 +363,7 @@ static void expect_down(struct fixture *fixture, hm_ms now, const char *expected
 /* A service that was not withdrawn is down until a host offers it again, or for a day. */
 TEST(what_the_last_host_took_along_is_down, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_id failed = id_of(1);
     for (uint8_t i = 1; i <= 3; i++) {
@@ -385,7 +385,7 @@ TEST(what_the_last_host_took_along_is_down, set_up, tear_down)
 
 TEST(bad_config_changes_nothing, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_label red = {hm_name_of("\033[31m")};
     struct config config;
     join(fixture, 1, "a");
@@ -403,7 +403,7 @@ TEST(bad_config_changes_nothing, set_up, tear_down)
 
 TEST(only_what_differs_is_reported, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_domain shop = {hm_bytes_of_text("shop.example")};
     struct hm_domain news = {hm_bytes_of_text("news.example")};
@@ -431,7 +431,7 @@ TEST(only_what_differs_is_reported, set_up, tear_down)
 /* 127.0.0.1 always refers to the local node, whichever host pushes or commits it. */
 TEST(addresses_map_to_their_host, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     fixture->own = addr_of("10.0.0.9:9610");
     join(fixture, 1, "a");
@@ -457,7 +457,7 @@ TEST(addresses_map_to_their_host, set_up, tear_down)
 
 TEST(roles_and_moves_are_reported, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     join_at(fixture, 1, "a", "dns", "10.0.0.1:9610");
     expect_notes(fixture, "members:dns");
@@ -474,7 +474,7 @@ TEST(roles_and_moves_are_reported, set_up, tear_down)
 
 TEST(instances_are_in_order_of_hosts, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     join(fixture, 3, "a");
     join(fixture, 1, "c");
@@ -498,7 +498,7 @@ TEST(instances_are_in_order_of_hosts, set_up, tear_down)
 
 TEST(health_reports_what_is_served, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_service *service = config.services;
     join(fixture, 1, "a");
@@ -539,7 +539,7 @@ static void brake(struct fixture *fixture, uint8_t number, const char *name)
 
 TEST(the_brake_keeps_instances, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_id braked_id = id_of(2);
     join_at(fixture, 2, "a", "host", "10.0.0.1:9610");
@@ -568,7 +568,7 @@ TEST(the_brake_keeps_instances, set_up, tear_down)
 
 TEST(suspicion_ends_by_itself, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_id one = id_of(1);
     struct hm_id two = id_of(2);
@@ -614,7 +614,7 @@ static void change_record(struct fixture *fixture, const char *scope, struct hm_
 /* A deploy withdraws an application and announces it again. */
 TEST(a_withdrawn_vhost_is_kept_for_a_while, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     HM_LOCAL(hm_buf, reserved);
     struct hm_name service = {0};
     struct hm_bytes key = hm_bytes_of_text("shop.example");
@@ -635,7 +635,7 @@ TEST(a_withdrawn_vhost_is_kept_for_a_while, set_up, tear_down)
 
 TEST(reload_takes_the_whole_view, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     join(fixture, 1, "a");
     join(fixture, 2, "b");
@@ -665,7 +665,7 @@ TEST(reload_takes_the_whole_view, set_up, tear_down)
 /* A restored control plane has forgotten the hosts that joined after the backup. They rejoin. */
 TEST(a_spared_host_outlives_a_reload, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_view empty = {0};
     for (uint8_t i = 1; i <= 4; i++) {
@@ -702,7 +702,7 @@ TEST(a_spared_host_outlives_a_reload, set_up, tear_down)
 /* The served config is a deep copy, with no pointers into its source. */
 TEST(a_config_is_stored_unabridged, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_random random;
     struct hm_arena arena = {0};
     struct hm_message config;
@@ -766,7 +766,7 @@ static uint64_t sum(const struct fixture *fixture)
  * this node. */
 TEST(what_was_pushed_is_shared, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_id id = id_of(1);
     fixture->own = addr_of("10.0.0.9:9610");
@@ -795,7 +795,7 @@ TEST(what_was_pushed_is_shared, set_up, tear_down)
 /* After many joins and leaves, the lists match the actual hosts. */
 TEST(lists_name_everything_once, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     char name[16];
     char service[16];
@@ -846,7 +846,7 @@ static void keep(struct fixture *fixture, uint8_t number, const char *name, uint
 
 TEST(lite_hosts_end_by_their_version, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_id id = id_of(50), holder = id_of(1);
     struct hm_host_config ended = {0};
@@ -884,7 +884,7 @@ TEST(lite_hosts_end_by_their_version, set_up, tear_down)
 
 TEST(a_braked_lite_host_does_not_regress, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct config config;
     struct hm_host_config *living = config_of(&config, "video", NULL);
     config.addresses[0].addr = addr_of("10.0.1.1");

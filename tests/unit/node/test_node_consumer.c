@@ -288,7 +288,7 @@ TEST(test_a_node_that_went_meanwhile_counts_no_more)
     finish(&world);
 }
 
-static uint8_t place_served(const struct world *world)
+static uint8_t served_address_byte(const struct world *world)
 {
     struct hm_id id = peer_id(LITE);
     const struct hm_catalog_host *found = hm_catalog_host(hm_node_catalog(world->node), &id);
@@ -306,20 +306,20 @@ TEST(test_a_lite_host_may_have_begun_again_meanwhile)
     let_in(&world, CONTROL_1, HOST_2, 10);
     PASS_UNTIL(&world, world.pull_call);
     answer_pull_with_lite(&world, 10, 9, 20);
-    assert_int_equal(place_served(&world), 20);
+    assert_int_equal(served_address_byte(&world), 20);
     for (uint8_t life = 1; life < 4; life++) {
         uint64_t call = world.pull_call;
         send_out(&world);
         let_in(&world, CONTROL_1, HOST_2, 10 + life);
         PASS_UNTIL(&world, world.pull_call != call);
         answer_pull_with_lite(&world, 10 + life, life == 1 ? 9 : 7, 20 + life);
-        assert_int_equal(place_served(&world), 20 + life);
+        assert_int_equal(served_address_byte(&world), 20 + life);
         if (life == 2) {
             lite_config_of(&config, 30);
             say(&world, PEER,
                 &(struct hm_message){.kind = HM_MSG_push,
                                      .push.state = {peer_id(LITE), {7, 4}, hm_buf_view(&config)}});
-            assert_int_equal(place_served(&world), 30);
+            assert_int_equal(served_address_byte(&world), 30);
         }
     }
     hm_buf_fini(&config);

@@ -289,8 +289,9 @@ TEST(test_a_copy_does_not_replace_the_original)
         assert_int_equal(start(&cluster, "second", modules[i], false), copy);
         for (size_t round = 0; round < 2; round++) {
             run_for(&cluster, 8000);
-            struct hm_addr place = addr_of(original);
-            assert_non_null(hm_members_find_addr(&hm_node_view(cluster.nodes[0])->members, &place));
+            struct hm_addr original_addr = addr_of(original);
+            assert_non_null(
+                hm_members_find_addr(&hm_node_view(cluster.nodes[0])->members, &original_addr));
             expect_refused(&cluster, copy, "running at 10.0.0.2:9610");
             assert_int_equal(members(&cluster, original), 2);
             hm_node_stop(cluster.nodes[original], cluster.now);

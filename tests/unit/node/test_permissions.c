@@ -173,7 +173,7 @@ static void lie(struct cluster *cluster, size_t to, const struct hm_message *bod
         say(cluster, to, HOST,
             &HM_MSG(feed_range, .after = after, .events = &event, .events_count = 1,
                     .latest = latest));
-        say(cluster, to, HOST, &HM_MSG(feed_news, .place = latest));
+        say(cluster, to, HOST, &HM_MSG(feed_news, .cursor = latest));
         say(cluster, to, HOST, &HM_MSG(ping, .members = latest));
         say(cluster, to, HOST, &HM_MSG(feed_pull, .after = latest));
     }

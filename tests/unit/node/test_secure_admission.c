@@ -49,7 +49,7 @@ static struct hm_token sign_token(const struct hm_root_key *root, struct hm_labe
 }
 
 /* Decodes the letter in `bytes` into `arena`, and empties `bytes`. */
-static struct hm_endorsement take_letter(struct hm_buf *bytes, struct hm_arena *arena)
+static struct hm_endorsement decode_endorsement(struct hm_buf *bytes, struct hm_arena *arena)
 {
     struct hm_message message;
     assert_int_equal(hm_message_decode_only(hm_arena_copy(arena, hm_buf_view(bytes)),
@@ -59,12 +59,12 @@ static struct hm_endorsement take_letter(struct hm_buf *bytes, struct hm_arena *
     return message.signed_endorsement.endorsement;
 }
 
-static struct hm_endorsement letter_of(const struct hm_token *token, struct hm_node_key key,
-                                       struct hm_arena *arena)
+static struct hm_endorsement make_endorsement(const struct hm_token *token, struct hm_node_key key,
+                                              struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, bytes);
     hm_endorsement_put_token(token, &key, &bytes);
-    return take_letter(&bytes, arena);
+    return decode_endorsement(&bytes, arena);
 }
 
 /* Returns true if the sender's key, or the letter's key, is authorized afterward. */
@@ -98,21 +98,21 @@ TEST(test_forged_endorsements_admit_no_node)
     struct hm_token offline = sign_token(test_root(), &host_role);
     struct hm_token foreign = sign_token(&other_root, &host_role);
     struct hm_token unknown = {.seed = {2}};
-    struct hm_endorsement bad[9] = {letter_of(&unknown, key, &arena),
-                                    letter_of(&foreign, key, &arena),
-                                    letter_of(&online, new_key(2), &arena)};
+    struct hm_endorsement bad[9] = {make_endorsement(&unknown, key, &arena),
+                                    make_endorsement(&foreign, key, &arena),
+                                    make_endorsement(&online, new_key(2), &arena)};
     bad[3] = bad[4] = bad[0];
     bad[3].signer = public_of(&online, &arena);
     bad[4].certificate = hm_token_certificate(&offline);
     bad[5] = bad[2];
     bad[5].key = key.id;
     hm_endorsement_put_nginx(key_of(&cluster, HOST), &key, &bytes);
-    bad[6] = take_letter(&bytes, &arena);
+    bad[6] = decode_endorsement(&bytes, &arena);
     hm_endorsement_put_root(&other_root, &key, &bytes);
-    bad[7] = take_letter(&bytes, &arena);
+    bad[7] = decode_endorsement(&bytes, &arena);
     hm_endorsement_put_root(test_root(), key_of(&cluster, 0),
                             &bytes); /* a control node's, replayed */
-    bad[8] = take_letter(&bytes, &arena);
+    bad[8] = decode_endorsement(&bytes, &arena);
     bad[8].key = key.id;
     uint64_t before = entries(&cluster);
     HM_EACH(bad, HM_COUNT(bad), endorsement) {
@@ -124,7 +124,7 @@ TEST(test_forged_endorsements_admit_no_node)
            &HM_MSG(request_admit, bad[7],
                    join_of(&cluster, outside, "new", &control_role).join.member));
     assert_int_equal(entries(&cluster), before);
-    assert_true(is_admitted_by(&cluster, outside, "new", letter_of(&offline, key, &arena)));
+    assert_true(is_admitted_by(&cluster, outside, "new", make_endorsement(&offline, key, &arena)));
     finish(&cluster);
 }
 
@@ -135,10 +135,12 @@ TEST(test_no_key_joins_under_the_id_of_another_key)
     begin(&cluster);
     struct hm_token token = create_token(&cluster, 1, 10);
     struct voice attacker = {unknown_peer(1).id, unknown_peer(2).key, addr_of(OUTSIDE)};
-    assert_false(is_admitted_by(&cluster, attacker, "new", letter_of(&token, new_key(1), &arena)));
-    assert_false(is_admitted_by(&cluster, attacker, "new", letter_of(&token, new_key(2), &arena)));
-    assert_true(
-        is_admitted_by(&cluster, unknown_peer(2), "new", letter_of(&token, new_key(2), &arena)));
+    assert_false(
+        is_admitted_by(&cluster, attacker, "new", make_endorsement(&token, new_key(1), &arena)));
+    assert_false(
+        is_admitted_by(&cluster, attacker, "new", make_endorsement(&token, new_key(2), &arena)));
+    assert_true(is_admitted_by(&cluster, unknown_peer(2), "new",
+                               make_endorsement(&token, new_key(2), &arena)));
     finish(&cluster);
 }
 
@@ -167,7 +169,7 @@ TEST(test_a_revoked_host_does_not_return)
     begin(&cluster);
     size_t leader = leader_of(&cluster);
     struct hm_token token = create_token(&cluster, 2, 10);
-    struct hm_endorsement endorsement = letter_of(&token, *key_of(&cluster, HOST), &arena);
+    struct hm_endorsement endorsement = make_endorsement(&token, *key_of(&cluster, HOST), &arena);
     struct voice revoked = voice_of(&cluster, HOST);
     revoke_node(&cluster, HOST);
     uint64_t before = entries(&cluster);

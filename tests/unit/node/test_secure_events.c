@@ -28,20 +28,20 @@ static struct hm_message lie_for(const struct cluster *cluster, uint8_t feed)
 
 static uint64_t position_at(const struct cluster *cluster, size_t number, uint8_t feed)
 {
-    return cluster->nodes[number]->feeds[feed].place.position;
+    return cluster->nodes[number]->feeds[feed].cursor.position;
 }
 
 /* Sends the event as a push and as the reply to a pull. Returns true if either was accepted. */
 static bool is_taken(struct cluster *cluster, const struct way *way, struct hm_event event)
 {
     const struct hm_feed *feed = &cluster->nodes[way->to]->feeds[way->feed];
-    struct hm_feed_position before = feed->place;
+    struct hm_feed_position before = feed->cursor;
     struct voice from = voice_of(cluster, way->from);
     say(cluster, way->to, from, &HM_MSG(feed_event, .feed = way->feed, .event = event));
     say(cluster, way->to, from,
         &HM_MSG(feed_range, .feed = way->feed, .after = before, .events = &event, .events_count = 1,
                 .latest = before));
-    return feed->place.position != before.position || feed->early_count;
+    return feed->cursor.position != before.position || feed->early_count;
 }
 
 static struct hm_event signed_by(const struct hm_node_key *key, uint64_t cluster,
@@ -308,7 +308,7 @@ TEST(test_a_refused_node_keeps_no_unverified_state)
     }
 }
 
-TEST(test_a_borrower_that_was_lent_a_false_generation_starts_again)
+TEST(test_a_borrower_that_received_a_false_generation_starts_again)
 {
     struct cluster cluster;
     begin(&cluster);

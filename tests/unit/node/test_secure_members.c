@@ -161,29 +161,29 @@ TEST(test_no_node_requests_a_long_grace_period_for_another)
 
 TEST(test_a_member_gives_itself_no_role)
 {
-    static struct hm_label wishes[][2] = {{{{4, "host"}}, {{7, "control"}}},
-                                          {{{4, "host"}}, {{3, "dns"}}},
-                                          {{{4, "host"}}, {{4, "host"}}}};
+    static struct hm_label requested_roles[][2] = {{{{4, "host"}}, {{7, "control"}}},
+                                                   {{{4, "host"}}, {{3, "dns"}}},
+                                                   {{{4, "host"}}, {{4, "host"}}}};
     struct cluster cluster;
     begin(&cluster);
     size_t leader = leader_of(&cluster);
     struct voice host = voice_of(&cluster, HOST);
-    HM_EACH(wishes, HM_COUNT(wishes), roles) {
-        struct hm_member wish = *member_with(&cluster, host.id);
-        wish.roles = *roles;
-        wish.roles_count = 2;
-        wish.feeds = HM_MEMBER_CARRIES_STATE | HM_MEMBER_CONSUMES;
+    HM_EACH(requested_roles, HM_COUNT(requested_roles), roles) {
+        struct hm_member requested = *member_with(&cluster, host.id);
+        requested.roles = *roles;
+        requested.roles_count = 2;
+        requested.feeds = HM_MEMBER_CARRIES_STATE | HM_MEMBER_CONSUMES;
         const struct hm_message requests[] = {
-            HM_MSG(request_join, .member = wish),
-            HM_MSG(request_allow, .name = wish.name, .roles = *roles, .roles_count = 2),
+            HM_MSG(request_join, .member = requested),
+            HM_MSG(request_allow, .name = requested.name, .roles = *roles, .roles_count = 2),
             HM_MSG(request_allow, .roles = *roles, .roles_count = 2),
             HM_MSG(request_revoke, hm_name_of("h2"))};
-        say(&cluster, leader, host, &HM_MSG(join, .member = wish));
+        say(&cluster, leader, host, &HM_MSG(join, .member = requested));
         HM_EACH(requests, HM_COUNT(requests), request) {
             submit(&cluster, leader, host, host.id, request);
         }
         say(&cluster, leader, host,
-            &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .name = wish.name, .roles = *roles,
+            &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .name = requested.name, .roles = *roles,
                     .roles_count = 2, .timeout_ms = 1000));
         run_for(&cluster, 500);
         assert_int_equal(member_with(&cluster, host.id)->roles_count, 1);
@@ -752,11 +752,11 @@ TEST(test_a_host_gives_itself_no_address)
     struct cluster cluster;
     begin(&cluster);
     struct voice host = voice_of(&cluster, HOST);
-    struct hm_member wish = *member_with(&cluster, host.id);
-    wish.addr = addr_of(OUTSIDE);
-    wish.boot++;
+    struct hm_member requested = *member_with(&cluster, host.id);
+    requested.addr = addr_of(OUTSIDE);
+    requested.boot++;
     submit(&cluster, leader_of(&cluster), host, host.id,
-           &HM_MSG(request_join, .member = wish, .cluster = view_of(&cluster, 0)->cluster));
+           &HM_MSG(request_join, .member = requested, .cluster = view_of(&cluster, 0)->cluster));
     run_for(&cluster, 10);
     assert_true(hm_addr_equal(&member_with(&cluster, host.id)->addr, &host.addr));
     finish(&cluster);

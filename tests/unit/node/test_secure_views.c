@@ -50,10 +50,10 @@ TEST(test_a_dns_server_lends_no_node_its_permissions)
     struct cluster cluster;
     begin(&cluster);
     struct voice other = voice_of(&cluster, OTHER_DNS);
-    struct hm_member wish = *member_with(&cluster, other.id);
-    wish.roles = &(struct hm_label){hm_name_of("control")};
-    wish.roles_count = 1;
-    send_feed_event(&cluster, DNS, other, &HM_MSG(member_changed, wish));
+    struct hm_member requested = *member_with(&cluster, other.id);
+    requested.roles = &(struct hm_label){hm_name_of("control")};
+    requested.roles_count = 1;
+    send_feed_event(&cluster, DNS, other, &HM_MSG(member_changed, requested));
     assert_true(hm_peers_is_control(cluster.nodes[DNS], &other.id));
     uint64_t index = view_of(&cluster, 0)->index;
     submit(&cluster, DNS, other, id_of(&cluster, DNS),

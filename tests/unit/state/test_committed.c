@@ -56,16 +56,16 @@ TEST(test_a_write_is_one_event)
 
 /* Formats a host's address record as "NAME IP", followed by "braked" if that applies. Returns ""
  * if there is no record. */
-static const char *place_of(const struct hm_view *view, uint8_t number)
+static const char *format_host_address(const struct hm_view *view, uint8_t number)
 {
     static char text[128];
     char ip[HM_ADDR_TEXT_BYTES];
-    struct hm_host_address place;
+    struct hm_host_address host_address;
     struct hm_id id = id_of(number);
     text[0] = 0;
-    if (hm_view_host_address(view, &id, &place)) {
-        snprintf(text, sizeof text, "%s %s%s", place.name.text, hm_addr_format_ip(&place.addr, ip),
-                 place.braked ? " braked" : "");
+    if (hm_view_host_address(view, &id, &host_address)) {
+        snprintf(text, sizeof text, "%s %s%s", host_address.name.text,
+                 hm_addr_format_ip(&host_address.addr, ip), host_address.braked ? " braked" : "");
     }
     return text;
 }
@@ -85,23 +85,23 @@ TEST(test_a_host_has_a_location)
     const struct hm_view *view = hm_state_view(state);
     struct hm_member member = member_of(2, "web1");
     assert_int_equal(come(state, member).events, 1);
-    assert_string_equal(place_of(view, 2), "");
+    assert_string_equal(format_host_address(view, 2), "");
     struct hm_outcome first = change_host(state, 2, 1, "", "");
     assert_int_equal(first.events, 2);
     assert_int_equal(first.index, view->index - 1); /* the index of the config event */
-    assert_string_equal(place_of(view, 2), "web1 10.0.0.2");
+    assert_string_equal(format_host_address(view, 2), "web1 10.0.0.2");
     assert_int_equal(change_host(state, 2, 2, "", "").events, 1);
     assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 1);
     member.addr.ip[3] = 22;
     assert_int_equal(come(state, member).events, 2);
-    assert_string_equal(place_of(view, 2), "web1 10.0.0.22");
+    assert_string_equal(format_host_address(view, 2), "web1 10.0.0.22");
     member.name = hm_name_of("web2");
     assert_int_equal(come(state, member).events, 2);
-    assert_string_equal(place_of(view, 2), "web2 10.0.0.22");
+    assert_string_equal(format_host_address(view, 2), "web2 10.0.0.22");
     assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 3);
     apply(state, 2, 0,
           &(struct hm_message){.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}});
-    assert_string_equal(place_of(view, 2), "");
+    assert_string_equal(format_host_address(view, 2), "");
     assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 4);
     free_state(state);
 }
@@ -127,16 +127,16 @@ TEST(test_a_lite_host_has_a_location)
     struct hm_state *state = founded();
     const struct hm_view *view = hm_state_view(state);
     keep_lite(state, 50, 1, 50);
-    assert_string_equal(place_of(view, 50), "cam 10.0.0.50");
+    assert_string_equal(format_host_address(view, 50), "cam 10.0.0.50");
     keep_lite(state, 50, 2, 50);
     assert_int_equal(version_of(view, HM_SCOPE_HOST_ADDRESSES), 1);
     keep_lite(state, 50, 3, 51);
-    assert_string_equal(place_of(view, 50), "cam 10.0.0.51");
+    assert_string_equal(format_host_address(view, 50), "cam 10.0.0.51");
     struct hm_message lapse = {
         .kind = HM_MSG_request_lapse,
         .request_lapse = {.id = id_of(50), .name = hm_name_of("cam"), .version = {1, 3}}};
     assert_int_equal(apply(state, 1, 0, &lapse).status, HM_OK);
-    assert_string_equal(place_of(view, 50), "");
+    assert_string_equal(format_host_address(view, 50), "");
     free_state(state);
 }
 

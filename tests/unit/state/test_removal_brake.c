@@ -158,11 +158,11 @@ static bool is_braked(const struct world *world, uint8_t number)
 {
     struct hm_braked braked;
     struct hm_id id = id_of(number);
-    struct hm_host_address place = {0};
+    struct hm_host_address host_address = {0};
     bool found = hm_view_braked(hm_state_view(world->state), &id, &braked);
-    assert_int_equal(hm_view_host_address(hm_state_view(world->state), &id, &place),
+    assert_int_equal(hm_view_host_address(hm_state_view(world->state), &id, &host_address),
                      is_served(world, number));
-    assert_int_equal(place.braked, found);
+    assert_int_equal(host_address.braked, found);
     return found;
 }
 

@@ -569,7 +569,7 @@ TEST(test_unauthenticated_peers_open_no_session)
 
 /* Formats a consumer's record as "ADDRESS ROLE", followed by " failed" if that applies. Returns
  * "none" if there is no record. */
-static const char *place_of(const struct hm_state *state, const char *name)
+static const char *format_consumer(const struct hm_state *state, const char *name)
 {
     static char text[128];
     char addr[HM_ADDR_TEXT_BYTES];
@@ -660,26 +660,26 @@ TEST(test_a_failure_displaces_no_consumer)
     struct hm_outcome joined = join_consumer(state, 2, "DNS-1", 2);
     assert_int_equal(joined.events, 2);
     assert_int_equal(joined.index, hm_state_view(state)->index - 1); /* of the join itself */
-    assert_string_equal(place_of(state, "dns-1"), "10.0.0.2 dns");
+    assert_string_equal(format_consumer(state, "dns-1"), "10.0.0.2 dns");
     join(state, 3, "web-1");
-    assert_string_equal(place_of(state, "web-1"), "none"); /* not a consumer */
+    assert_string_equal(format_consumer(state, "web-1"), "none"); /* not a consumer */
     fail_member(state, 2);
-    assert_string_equal(place_of(state, "dns-1"), "10.0.0.2 dns failed");
+    assert_string_equal(format_consumer(state, "dns-1"), "10.0.0.2 dns failed");
     join_consumer(state, 2, "DNS-1", 2);
-    assert_string_equal(place_of(state, "dns-1"), "10.0.0.2 dns");
+    assert_string_equal(format_consumer(state, "dns-1"), "10.0.0.2 dns");
     join_consumer(state, 2, "DNS-1", 22); /* restarted elsewhere */
-    assert_string_equal(place_of(state, "dns-1"), "10.0.0.22 dns");
+    assert_string_equal(format_consumer(state, "dns-1"), "10.0.0.22 dns");
     uint64_t version = hm_records_version(&hm_state_view(state)->records, &scope);
     join_consumer(state, 2, "DNS-1", 22); /* no change, so no event */
     assert_int_equal(hm_records_version(&hm_state_view(state)->records, &scope), version);
     struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}};
     apply(state, 2, 0, &leave);
-    assert_string_equal(place_of(state, "dns-1"), "none");
+    assert_string_equal(format_consumer(state, "dns-1"), "none");
     /* Another key cannot remove the record of a failed consumer by taking its name. */
     join_consumer(state, 4, "dns-2", 4);
     fail_member(state, 4);
     join(state, 5, "dns-2");
-    assert_string_equal(place_of(state, "dns-2"), "10.0.0.4 dns failed");
+    assert_string_equal(format_consumer(state, "dns-2"), "10.0.0.4 dns failed");
     /* No client may write to this scope. */
     struct hm_change change = {.scope = scope, .key = hm_bytes_of_text("dns-3"), .present = true};
     struct hm_message write = write_of(&change, NULL);
@@ -696,9 +696,10 @@ TEST(test_few_failed_consumers_are_kept)
         join_consumer(state, i + 10, name, i + 10);
         fail_member(state, i + 10);
     }
-    assert_string_equal(place_of(state, "d90"), "none"); /* the oldest failures are dropped */
-    assert_string_equal(place_of(state, "d89"), "none");
-    assert_string_equal(place_of(state, "d88"), "10.0.0.12 dns failed");
+    assert_string_equal(format_consumer(state, "d90"),
+                        "none"); /* the oldest failures are dropped */
+    assert_string_equal(format_consumer(state, "d89"), "none");
+    assert_string_equal(format_consumer(state, "d88"), "10.0.0.12 dns failed");
     assert_int_equal(hm_state_view(state)->records.count, CONSUMERS_FAILED_MAX + FOUNDED_RECORDS);
     free_state(state);
 }

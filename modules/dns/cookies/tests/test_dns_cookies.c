@@ -22,13 +22,13 @@ static const char *answer_cookie(const char *secret, const char *cookie,
 {
     static char text[2 * HM_DNS_REPLY_OPTIONS_MAX + 1];
     uint8_t option[64] = {0, 10, 0, (uint8_t)(strlen(cookie) / 2)};
-    struct hm_dns_filter_environment place = {.threads = 1};
+    struct hm_dns_filter_environment environment = {.threads = 1};
     void *state = hm_alloc(1, hm_dns_cookies_filter.state_size);
-    from_hex(secret, place.secret);
+    from_hex(secret, environment.secret);
     exchange->options = (struct hm_bytes){option, 4 + from_hex(cookie, option + 4).size};
     exchange->verified = false;
     exchange->reply_options_size = 0;
-    hm_dns_cookies_filter.init(state, NULL, &place, NULL);
+    hm_dns_cookies_filter.init(state, NULL, &environment, NULL);
     assert_int_equal(hm_dns_cookies_filter.query(state, exchange), HM_DNS_CONTINUE);
     for (size_t i = 4; i < exchange->reply_options_size; i++) {
         snprintf(text + 2 * (i - 4), 3, "%02x", exchange->reply_options[i]);

@@ -18,7 +18,7 @@ TEST(test_rates_by_network_and_kind)
 {
     struct hm_conf_errors errors = {0};
     struct hm_conf *conf;
-    struct hm_dns_filter_environment place = {.threads = 1, .secret = {1}};
+    struct hm_dns_filter_environment environment = {.threads = 1, .secret = {1}};
     struct hm_dns_exchange exchange = {
         .time_ms = 5000, .records = 1, .client = {4, {10, 0, 0, 1}, 0}};
     void *rrl = hm_alloc(1, hm_dns_rrl_filter.state_size);
@@ -27,7 +27,7 @@ TEST(test_rates_by_network_and_kind)
                                    hm_bytes_of_text("{responses_per_second: 10, slip: 4}"), &errors,
                                    &conf),
                      HM_OK);
-    hm_dns_rrl_filter.init(rrl, hm_conf_root(conf), &place, &errors);
+    hm_dns_rrl_filter.init(rrl, hm_conf_root(conf), &environment, &errors);
     for (unsigned i = 0; i < 110; i++) {
         exchange.client.ip[3] = (uint8_t)i;
         counts[hm_dns_rrl_filter.answer(rrl, &exchange)]++;

@@ -113,7 +113,7 @@ static void write_batch(struct fixture *fixture)
 
 TEST(test_several_updates_of_one_name, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     struct hm_dns_update_record changes[] = {address("a.corp.internal", "\2\2\2\2"),
                                              address("ns1.corp.internal", "\2\2\2\2")};
@@ -137,7 +137,7 @@ TEST(test_several_updates_of_one_name, set_up, tear_down)
 
 TEST(test_grants, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     static const struct {
         const char *name;
         bool granted;
@@ -164,7 +164,7 @@ TEST(test_grants, set_up, tear_down)
  * with more names is refused. */
 TEST(test_limits, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct hm_dns_update_record changes[251];
     char name[64];
     for (unsigned i = 0; i < 251; i++) {
@@ -200,7 +200,7 @@ TEST(test_limits, set_up, tear_down)
 /* A key that fills the zone with names still leaves capacity for `dns add`. */
 TEST(test_space_for_others, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     struct running *running = &fixture->running;
     struct hm_dns_static own = {0};
     struct hm_buf value = {0};
@@ -229,7 +229,7 @@ TEST(test_space_for_others, set_up, tear_down)
 /* After a conflict, the contested name is written separately from other names. */
 TEST(test_conflicts, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     const struct hm_records *records = hm_module_records(&fixture->running.ctx);
     assert_int_equal(add(fixture, "all", "a.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
     assert_int_equal(add(fixture, "all", "b.corp.internal", "\1\1\1\1"), HM_DNS_UPDATE_ACCEPTED);
@@ -286,7 +286,7 @@ static void write_signatures(struct fixture *fixture, uint64_t second, unsigned 
 /* The signatures of completed updates are stored with their rcodes, and expire with age. */
 TEST(test_signatures, set_up, tear_down)
 {
-    struct fixture *fixture = *given;
+    struct fixture *fixture = *test_state;
     const struct hm_records *records = hm_module_records(&fixture->running.ctx);
     enum hm_dns_rcode answer = HM_DNS_NOERROR;
     write_signatures(fixture, 1000, 0, 1);

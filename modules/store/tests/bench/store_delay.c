@@ -17,14 +17,14 @@
 #define START_MS  UINT64_C(1800000000000)
 #define KEYS      1000u
 
-struct letter {
+struct packet {
     uint64_t at;
     struct hm_buf body;
 };
 
 /* Messages from one replica to another, which arrive in order. */
 struct link {
-    struct letter *letters;
+    struct packet *packets;
     size_t count, first;
 };
 
@@ -50,10 +50,10 @@ static void send_to(struct node *from, size_t to, struct hm_buf *body)
     struct link *link = &nodes[to].from[from - nodes];
     uint64_t at = now + LINK_MS + (hm_random_chance(&dice, 10) ? REPEAT_MS : 0);
     if (link->count) {
-        at = hm_max(at, link->letters[link->count - 1].at);
+        at = hm_max(at, link->packets[link->count - 1].at);
     }
-    link->letters = hm_grow(link->letters, link->count, sizeof *link->letters);
-    link->letters[link->count++] = (struct letter){at, *body};
+    link->packets = hm_grow(link->packets, link->count, sizeof *link->packets);
+    link->packets[link->count++] = (struct packet){at, *body};
     *body = (struct hm_buf){0};
 }
 
@@ -144,8 +144,8 @@ static void turn(struct node *node, size_t number)
 {
     for (size_t i = 0; i < REPLICAS; i++) {
         struct link *link = &node->from[i];
-        while (link->first < link->count && link->letters[link->first].at <= now) {
-            take(node, i, &link->letters[link->first++].body);
+        while (link->first < link->count && link->packets[link->first].at <= now) {
+            take(node, i, &link->packets[link->first++].body);
         }
     }
     if (now % 1000 == number * 1000 / REPLICAS) {
@@ -196,7 +196,7 @@ int main(void)
            percentile(100));
     for (size_t i = 0; i < REPLICAS; i++) {
         for (size_t j = 0; j < REPLICAS; j++) {
-            hm_free(nodes[i].from[j].letters);
+            hm_free(nodes[i].from[j].packets);
         }
         hm_store_replica_close(&nodes[i].replica);
     }
