@@ -29,8 +29,8 @@ nginx_headers='libpcre2-dev zlib1g-dev' # required by nginx's headers
 running='nginx libnginx-mod-stream curl iproute2 procps python3'
 checking='python3 clang-format git'
 fuzzing='clang libclang-rt-dev libcmocka-dev llvm' # llvm provides the symbolizer, which suppressions by function name need
-quick_testing='bind9-dnsutils libcmocka-dev'
-testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble uacme zsh'
+quick_testing='bind9-dnsutils libcmocka-dev python3-pytest'
+testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble python3-pytest uacme zsh'
 dns_peers='caddy dnstap-ldns fstrm-bin haproxy unbound dnsmasq-base nsd knot bind9 pdns-server pdns-backend-sqlite3 bind9-utils knot-dnssecutils knot-dnsutils ldnsutils'
 machines='mmdebstrap nftables'
 monitoring='prometheus python3-consul'
@@ -320,7 +320,7 @@ do_bench() {
         exit 2
     fi
     shift
-    need $compiler $libraries $nginx_headers $running
+    need $compiler $libraries $nginx_headers $running python3-pytest # some benchmarks import test files
     need $(packages_of "$script")
     # Programs to compare with. A benchmark reports a missing program and continues.
     for peer in $(sed -n 's/^# peers: //p' "$script"); do

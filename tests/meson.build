@@ -1,8 +1,7 @@
-# Suites, and the tier of tests/run.sh that runs them:
+# pytest discovers the Python tests (pytest.ini). These are the suites of the other tests, and the tiers of tests/run.sh:
 #
 #   suite                build without sanitizers   build with sanitizers
 #   unit, scenario, sim  quick                      integration
-#   smoke                quick
 #   system                                          integration
 #   plain                integration                                       needs Debian's nginx, or measures time
 #   plain_simulations    integration                                       many seeds
@@ -11,18 +10,13 @@
 #   full                                            full
 #
 # A test that needs the machine to itself sets `is_parallel: false`.
-fewer_rights = find_program('fewer_rights.sh') # wraps C and shell tests; main() of cluster.py applies it to Python tests
+drop_capabilities = find_program('drop_capabilities.sh') # wraps C and shell tests; system/isolation.py applies it to Python tests
 exe_wrapper = files('exe_wrapper.sh')
-python_test = find_program('python.sh')
 
 # The lists to which the folders of tests/ and modules/NAME/tests/ add their tests.
 #
 # Rows [name, sources, dependencies]; the program is build/tests/unit/test_NAME.
 unit_tests = []
-# Dictionaries with `name` and `script`, a Python file. Optional: args, env, depends, suite (default: system),
-# timeout (240), priority (0) and is_parallel (true). Tests with a higher priority start first: the longest tests, so
-# that none runs alone at the end. Tests that are not parallel start last, because each waits for all running tests.
-system_tests = []
 # Rows [name, sources, dependencies]; the program is build-fuzz/tests/fuzz/fuzz_NAME, its corpus NAME.tar.
 fuzzers = []
 # Rows [name, sources, dependencies]; the program is build/tests/bench/NAME.

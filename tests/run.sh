@@ -5,7 +5,7 @@
 #   --integration  sanitizers, system tests, packages, more simulation seeds, the fuzzers' corpora
 #   --full         both of these, the long tests, the unit tests for arm64, and fuzzing for new inputs
 #
-# Each rule, build, test program and fuzzer counts as one test. The last line is `N passed, N failed`.
+# Each rule, build, test program, Python test file and fuzzer counts as one test. The last line is `N passed, N failed`.
 set -uo pipefail
 cd "$(dirname "$0")/.."
 exec </dev/null
@@ -15,18 +15,20 @@ logs=build/logs/$tier
 export HIVEMIND_BACK_OFF=1 # tests poll less often during a long wait: a command costs 30 ms of CPU under sanitizers
 if [ "$tier" != quick ]; then export HIVEMIND_WERROR=true; fi
 
-# Meson suites; tests/meson.build describes them.
+# Meson suites; tests/meson.build describes them. pytest.ini describes the markers of the Python tests.
 simulations=(sim scenario)
-not_sanitized=("${simulations[@]}" smoke plain plain_simulations plain_full long_simulations)
+not_sanitized=("${simulations[@]}" plain plain_simulations plain_full long_simulations)
 shipped=(plain)
 shipped_simulations=(plain_simulations)
 if [ "$tier" = full ]; then
     shipped+=(plain_full)
     shipped_simulations+=(long_simulations)
+    tier_markers=
     fuzz_seconds=30
     export HIVEMIND_FUZZ_OPTIMIZATION=1
 else
     not_sanitized+=(full)
+    tier_markers=' and not full'
     fuzz_seconds=0 # only replay the corpora, so that the result is the same for everybody
     export HIVEMIND_FUZZ_OPTIMIZATION=0 # compiles in half the time
 fi
@@ -41,6 +43,8 @@ excerpt() {
     local words='error|ERROR|FAIL|assert|SUMMARY|Test unit written|Traceback|imeout|TIMEOUT'
     if [[ $1 = */tidy-* ]]; then
         head -n 12 "$1"
+    elif grep -q '^E  ' "$1"; then # pytest's explanation
+        grep -E '^(FAIL |E  |[^ ]+\.py:[0-9]+: in )' "$1" | cut -c 1-300 | head -n 14
     elif grep -q '^Traceback' "$1"; then # a node's log with expected errors may precede the traceback
         sed -n '/^Traceback/,/^[A-Za-z.]*\(Error\|Expired\)/p' "$1" | cut -c 1-300 | tail -n 14
     elif ! grep -E "$words" "$1" | cut -c 1-200 | head -n 12 | grep .; then
@@ -124,19 +128,50 @@ END
     echo "$what: $((SECONDS - start)) s"
 }
 
+# run_pytest DIR MARKERS PYTEST-ARGUMENT..: runs the Python tests that match a marker expression against a build directory.
+run_pytest() {
+    HIVEMIND_BUILD=$1 python3 -B -m pytest --verbose -m "$2" "${@:3}"
+}
+
+# python_tests NAME DIR MARKERS JOBS: like `programs`, with one result for each Python test file.
+python_tests() {
+    local what=$1 dir=$2 markers=$3 jobs=$4 start=$SECONDS verdict file name failed= status=0
+    local all=$logs/${1// /-}.log report=$logs/${1// /-}.xml suite=pytest-${3%% *}
+    run_pytest "$dir" "$markers" --jobs "$jobs" --junitxml="$report" >"$all" 2>&1 || status=$?
+    while read -r verdict file name; do
+        if [ "$verdict" = FAIL ]; then failed=1; fi
+        if [ "$verdict" = FAIL ] && [ -n "${retries:-}" ]; then
+            echo "$dir $suite $name $file $markers" >>"$logs/retry"
+        else
+            result "$verdict" "$name" "$logs/test-$dir-$suite-$name.log"
+        fi
+    done < <(python3 tests/split_report.py "$report" "$logs/test-$dir-$suite")
+    # Status 1 means that tests failed; a higher status means that pytest did not run all tests.
+    if [ "$status" -gt 1 ] || [[ $status = 1 && -z $failed ]]; then result FAIL "$what" "$all"; fi
+    echo "$what: $((SECONDS - start)) s"
+}
+
+# run_alone DIR SUITE NAME FILE MARKERS: runs a Python test file, or a test of Meson if FILE is empty.
+run_alone() {
+    if [ -n "$4" ]; then
+        run_pytest "$1" "$5" "$4"
+    else
+        meson test -C "$1" --no-rebuild --logbase "alone-$2-$3" --timeout-multiplier 3 --print-errorlogs --suite "$2" "$3"
+    fi
+}
+
 # retry_failed: runs each failed test program once more, alone, because a test can time out while compilers run beside
 # it. A program that passes now is counted separately and shown with its first log, which may reveal a race. If more than
 # five programs failed, load is not the cause, and none is retried.
 retry_failed() {
-    local dir suite name log alone
+    local dir suite name file markers log alone
     [ -e "$logs/retry" ] || return 0
-    while read -r dir suite name; do
+    while read -r dir suite name file markers; do
         log=$logs/test-$dir-$suite-$name.log
         alone=$logs/alone-$dir-$suite-$name.log
         if [ "$(wc -l <"$logs/retry")" -gt 5 ]; then
             result FAIL "$name" "$log"
-        elif meson test -C "$dir" --no-rebuild --logbase "alone-$suite-$name" --timeout-multiplier 3 --print-errorlogs \
-            --suite "$suite" "$name" </dev/null >"$alone" 2>&1; then
+        elif run_alone "$dir" "$suite" "$name" "$file" "$markers" </dev/null >"$alone" 2>&1; then
             result ok "$name" "$alone"
             second_attempts+=("$name")
             echo "$name failed on its first attempt: $log"
@@ -153,7 +188,7 @@ skipped() {
     while read -r verdict rest; do
         name=${rest%%: *} log=${rest##*: }
         [[ $verdict != FAIL && $log =~ /(test|alone)- ]] || continue
-        sed -n "s/^skipped /  /p; s/^\[  SKIPPED \] test_/  $name test_/p" "$log" | sort -u | grep . ||
+        sed -n "s/^skipped /  /p; s/^SKIPPED \[[0-9]*\] /  /p; s/^\[  SKIPPED \] test_/  $name test_/p" "$log" | sort -u | grep . ||
             [ "$verdict" = ok ] || echo "  $name: $log"
     done <"$results"
 }
@@ -201,7 +236,7 @@ quick_tests() {
     rules
     step "build gcc" ./build.sh build quick || return
     programs "unit tests and simulations" build --num-processes "$(($(nproc) + 1))" --suite=unit "${simulations[@]/#/--suite=}"
-    programs "smoke test" build --suite=smoke
+    python_tests "quick Python tests" build quick 1
 }
 
 # Most system tests wait more than they compute, so compilers, simulations and fuzzers run beside them at a lower priority.
@@ -212,6 +247,7 @@ integration_tests() {
     beside shipped_build
     shipped_build=$!
     beside rest "$shipped_build"
+    python_tests "Python tests with sanitizers" build-san "sanitized$tier_markers" 5
     programs "tests with sanitizers" build-san --num-processes 5 "${not_sanitized[@]/#/--no-suite=}"
     wait "$shipped_build"
     if [ "$tier" = full ]; then step "tarball" ./build.sh tarball; fi
@@ -220,13 +256,13 @@ integration_tests() {
         step "packages under lintian" lintian --fail-on error,warning --allow-root build/deb/*.deb
     fi
     beside programs "simulations" build --num-processes 2 "${shipped_simulations[@]/#/--suite=}"
+    python_tests "Python tests of what is shipped" build "plain$tier_markers" 4
     programs "tests of what is shipped" build --num-processes 4 "${shipped[@]/#/--suite=}"
     wait
-    # Most tests run without CAP_SYS_ADMIN unless they declare that they need it (tests/system/rights.py). These two start
-    # with all capabilities, so they are repeated without. They run alone because they are not retried.
+    # Most tests run without CAP_SYS_ADMIN unless they declare that they need it (tests/system/isolation.py). The tests marked
+    # `privileged` have all capabilities, so they are repeated without. They run alone because they are not retried.
     if unshare --mount true 2>/dev/null; then
-        step "nginx without CAP_SYS_ADMIN" meson test -C build --no-rebuild --logbase fewer-rights --timeout-multiplier 3 \
-            --print-errorlogs --wrapper "$PWD/tests/fewer_rights.sh" nginx nginx_cluster
+        step "nginx without CAP_SYS_ADMIN" env HIVEMIND_BUILD=build tests/drop_capabilities.sh python3 -B -m pytest -m privileged
     fi
     if [ "$tier" = full ] && [ "$(uname -m)" != aarch64 ]; then step "test arm64" tests/arm64.sh; fi
     retry_failed

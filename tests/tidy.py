@@ -446,12 +446,12 @@ def sleeps(tree):
 
 
 def unregistered(tree):
-    """A test that no meson.build names is run by nobody."""
+    """A C test that no meson.build names never runs. pytest discovers the Python tests."""
     lists = "".join(text for path, text in tree.text.items()
                     if is_test(path) and path.endswith("meson.build"))
     for path in tree.text:
-        name = re.match(r"(?:modules/(?:dns/)?\w+/)?tests/(?:.*/)?test_(\w+)\.(c|py)$", path)
-        if name and f"'{name[1]}'" not in lists and f"test_{name[1]}.{name[2]}" not in lists:
+        name = re.match(r"(?:modules/(?:dns/)?\w+/)?tests/(?:.*/)?test_(\w+)\.c$", path)
+        if name and f"'{name[1]}'" not in lists and f"test_{name[1]}.c" not in lists:
             yield f"{path}: no meson.build names it"
 
 
@@ -549,7 +549,7 @@ def dns_layout(tree):
     for name in sorted({match[1] for path in tree.text if (match := re.match(r"modules/dns/(\w+)/", path))}):
         if name not in plugins:
             yield f"modules/dns/{name}: not listed in modules/dns/meson.build"
-        if f"modules/dns/{name}/tests/meson.build" not in tree.text:
+        if not any(path.startswith(f"modules/dns/{name}/tests/") for path in tree.text):
             yield f"modules/dns/{name}: has no tests"
     lines = sum(text.count("\n") for path, text in tree.text.items() if is_under(path, "dns_processor"))
     if lines > DNS_SERVER_LINES_MAX:

@@ -131,7 +131,7 @@ planted ldns core/wire/resolver.c "$(call 'ldns_resolver_new()')"
 planted sleeps tests/unit/sleep.c "$(call 'usleep(1)')"
 planted sleeps tests/system.sh 'sleep 2\n'
 planted sleeps tests/system.py 'time.sleep(1)\n'
-planted unregistered tests/system/test_alone.py 'pass\n'
+planted unregistered tests/system/test_alone.c '/* A test. */\n'
 planted unfinished docs/page.md "TO""DO: later\n"
 planted paths build.sh "ls /""home/me\n"
 planted dialect docs/page.md 'The node is lost for\ngood.\n'
@@ -147,7 +147,7 @@ planted plugin-words core/state/below/key.c 'int nginx_key;\n'
 planted readmes modules/bare/meson.build 'module = {}\n'
 planted readmes modules/good/README.md '## Notes\n'
 planted floors modules/good/up.c '#include "modules/good/tests/fixture.h"\n'
-planted unregistered modules/good/tests/test_alone.py 'pass\n'
+planted unregistered modules/good/tests/test_alone.c '/* A test. */\n'
 planted floors modules/dns/low/up.c '#include "modules/dns/high/high.h"\n'
 planted floors dns_processor/server/up.c '#include "modules/dns/low/low.h"\n'
 planted dns-layout modules/dns/unlisted/filter.c 'int x;\n'

@@ -5,5 +5,4 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 ninja -C build tests/system/nginx/one_node >/dev/null
-HIVEMIND_BUILD=$PWD/build exec unshare -m tests/python.sh tests/bench/https.py build/ngx_hivemind/ngx_hivemind.so \
-    build/tests/system/nginx/one_node build/bin/hivemind
+HIVEMIND_BUILD=$PWD/build exec unshare -m tests/python.sh tests/bench/https.py

@@ -7,7 +7,7 @@ import tempfile
 
 from cluster import free_ports, until
 from generated_config import SITES, install_files
-from nginx import Nginx, endpoint
+from nginx import LINE_MODULE, Nginx, endpoint
 
 REQUESTS = 1000
 HEAD = """
@@ -88,7 +88,7 @@ def measure(nginx, ports):
 
 def main():
     with tempfile.TemporaryDirectory(prefix="hm-nginx-") as directory:
-        nginx = Nginx(directory)
+        nginx = Nginx(directory, LINE_MODULE)
         nginx.dir.chmod(0o755)
         ports = free_ports(3)
         nginx.values.update(zip("abc", ports))

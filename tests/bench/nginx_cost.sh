@@ -5,4 +5,4 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 ninja -C build product tests/system/nginx/ngx_hivemind_line.so >/dev/null
-exec tests/python.sh tests/bench/nginx_cost.py build/tests/system/nginx/ngx_hivemind_line.so
+exec tests/python.sh tests/bench/nginx_cost.py

@@ -1,9 +1,6 @@
-"""Clusters of real nodes for tests, with free ports and conditions that have a deadline. A test is a
-function test_NAME(). main() runs all of them, or those named on the command line, and prints the
-failures."""
+"""Clusters of real nodes for tests, with free ports and conditions that have a deadline."""
 
 import atexit
-import contextlib
 import functools
 import hashlib
 import json
@@ -18,13 +15,11 @@ import subprocess
 import sys
 import tempfile
 import time
-import traceback
 
-import rights
+from paths import BUILD
 
 DEADLINE_S = 20
 BACKS_OFF = "HIVEMIND_BACK_OFF" in os.environ  # not in benches, which measure times by until()
-BUILD = pathlib.Path(os.environ.get("HIVEMIND_BUILD", "build")).resolve()
 HIVEMIND = BUILD / "bin" / "hivemind"
 # With so many modules the leak sanitizer of gcc 12 misreads how glibc lays out their thread-local data, and crashes.
 # The workaround is in LSAN_OPTIONS so that it still applies when a test sets ASAN_OPTIONS.
@@ -112,8 +107,6 @@ def write_token(file, root, *options, env=None, program=None):
     file.touch(mode=0o600)
     file.write_text(done.stdout)
     return file
-
-
 
 
 class Node:
@@ -251,28 +244,3 @@ class Cluster:
             kind = kind or (AssertionError if broken else None)
         shutil.rmtree(self.dir, ignore_errors=True)
         assert value or not kind, "a sanitizer spoke"
-
-
-def main():
-    tests = {name: value for name, value in sys.modules["__main__"].__dict__.items()
-             if name.startswith("test_")}
-    names = sys.argv[1:] or list(tests)
-    if (code := rights.run_by_rights(names)) is not None:
-        sys.exit(code)
-    verdicts = set()
-    for name in names:
-        start = time.monotonic()
-        verdict = "ok  "
-        try:
-            tests[name]()
-        except rights.NeedsMore:
-            rights.ask_for_more(name)
-            continue
-        except rights.Skipped:
-            verdict = "skip"
-        except Exception:  # every test is run
-            traceback.print_exc()
-            verdict = "FAIL"
-        verdicts.add(verdict)
-        print(f"{verdict} {name} {time.monotonic() - start:.1f} s", flush=True)
-    sys.exit(1 if "FAIL" in verdicts else 0 if "ok  " in verdicts else rights.SKIPPED)

@@ -1,7 +1,7 @@
 """Machines for tests that need a service manager: packages, `hivemind init`, a reboot. A machine is a
 small Debian with systemd as process 1, in namespaces of its own. A bridge connects the machines.
+A test needs @pytest.mark.machines; a script first calls machine.enter().
 
-    machine.enter()                       # the test continues in namespaces of its own, or is skipped
     with machine.Machine("one", "10.9.0.1") as one, machine.Machine("two", "10.9.0.2") as two:
         one.put("build/deb/hivemind_0.7.0_amd64.deb", "/root/hivemind.deb")
         one.run("apt-get install -y /root/hivemind.deb")      # works offline: see AT_HAND in debian.py
@@ -23,15 +23,15 @@ import tempfile
 import time
 
 import debian
-import rights
-from paths import ROOT
+import namespaces
+import requirements
+from paths import BUILD
 
 BRIDGE = "machines"
 GATEWAY = "10.9.0.254"
-INSIDE = "HIVEMIND_MACHINES"
+ROOT_VARIABLE = "HIVEMIND_MACHINES"
+NAMESPACE_KINDS = ("net", "pid")
 START_SECONDS = 60
-BUILD = pathlib.Path(os.environ.get("HIVEMIND_BUILD") or
-                     ROOT / "build")
 
 # Shell script that becomes process 1 of a machine. Arguments: its root file system, its address, the
 # gateway, its name. The script waits for a line on stdin, which says that the network interface is there.
@@ -79,23 +79,27 @@ def _run(*command):
     assert done.returncode == 0, (command, done.stderr)
 
 
+def prepare_root():
+    """Returns the root file system of the machines, or skips the test. The first call needs the network of the host."""
+    requirements.require("machines")
+    root, error = debian.prepare(BUILD)
+    if error is not None:
+        requirements.skip(error)
+    return root
+
+
+def create_bridge():
+    _run("ip", "link", "add", BRIDGE, "type", "bridge")
+    _run("ip", "link", "set", BRIDGE, "up")
+    _run("ip", "address", "add", f"{GATEWAY}/24", "dev", BRIDGE)
+
+
 def enter():
-    """Restarts the test in namespaces of its own, so that nothing it starts survives it; skips it where machines
-    are not possible. Before the restart the root file system is made, which needs the network of the host."""
-    if os.environ.get(INSIDE):
-        _run("ip", "link", "set", "lo", "up")
-        _run("ip", "link", "add", BRIDGE, "type", "bridge")
-        _run("ip", "link", "set", BRIDGE, "up")
-        _run("ip", "address", "add", f"{GATEWAY}/24", "dev", BRIDGE)
-        return
-    rights.needs("machines")
-    root, why = debian.prepare(BUILD)
-    if why is not None:
-        rights.skip(why)
-    os.environ.update({INSIDE: str(root), rights.RIGHTS: "all"})
-    sys.stdout.flush()
-    unshare = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
-    os.execvp(unshare[0], [*unshare, sys.executable, *sys.argv])
+    """Restarts a script in the namespaces that the marker `machines` gives to a test."""
+    if ROOT_VARIABLE not in os.environ:
+        os.environ[ROOT_VARIABLE] = str(prepare_root())
+    namespaces.enter(NAMESPACE_KINDS)
+    create_bridge()
 
 
 class Machine:
@@ -110,7 +114,7 @@ class Machine:
         self.root = self.dir / "root"
         for part in ("root", "changes", "work", "cgroup"):
             (self.dir / part).mkdir()
-        _run("mount", "-t", "overlay", "-o", f"lowerdir={os.environ[INSIDE]},upperdir={self.dir}/changes,"
+        _run("mount", "-t", "overlay", "-o", f"lowerdir={os.environ[ROOT_VARIABLE]},upperdir={self.dir}/changes,"
              f"workdir={self.dir}/work", "none", str(self.root))
         _run("mount", "-t", "cgroup2", "none", str(self.dir / "cgroup"))
         self.group = self.dir / "cgroup" / f"hivemind-{os.path.basename(self.dir)}"
@@ -247,7 +251,7 @@ class Machine:
 if __name__ == "__main__":
     # `machine.py prepare` makes the root file system, if it is missing and machines are possible here.
     if sys.argv[1:] == ["prepare"]:
-        sys.exit(rights.why_not("machines") or debian.prepare(BUILD)[1])
+        sys.exit(requirements.unavailable_reason("machines") or debian.prepare(BUILD)[1])
     # `machine.py [COUNT]` boots machines to try things in, until the shell ends.
     enter()
     with contextlib.ExitStack() as stack:

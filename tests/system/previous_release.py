@@ -9,7 +9,7 @@ import subprocess
 
 from cluster import BUILD
 from paths import ROOT
-from rights import needs, skip
+from requirements import require, skip
 
 VERSION = "1.0.0"
 COMMIT = "7cbde16f1a4a89d0c7ccb7b677d8ed5b6490b038"
@@ -22,7 +22,7 @@ def read_build_option(name):
 
 
 def unpack_sources(tree):
-    needs("git")
+    require("git")
     archive = subprocess.run(["git", "-C", ROOT, "archive", COMMIT], capture_output=True, check=False)
     if archive.returncode != 0:
         reason = archive.stderr.decode().partition("\n")[0]

@@ -11,9 +11,14 @@ import shutil
 import subprocess
 import threading
 
-from cluster import BUILD, Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import BUILD, Cluster, free_ports, hivemind, until
 from paths import ROOT
-from rights import PATH, needs
+from requirements import PATH
+
+# Runs the configuration blocks of the README.
+pytestmark = [pytest.mark.quick, pytest.mark.needs("nginx", "dig", "curl")]
 
 README = (ROOT / "README.md").read_text()
 SERVERS = (1, 2, 3)  # the last byte of each machine's address
@@ -123,7 +128,6 @@ def count_voters(node):
 
 
 def test_readme_cluster():
-    needs("nginx", "dig", "curl")
     with ReadmeCluster() as cluster:
         servers = {machine: cluster.start_node(machine, read_block("yaml", "dns:")) for machine in SERVERS}
         until("the cluster is bootstrapped with three voters", lambda: count_voters(servers[1]) == 3)
@@ -149,7 +153,3 @@ def test_readme_cluster():
         for server in servers:
             until(f"server {server} resolves api", lambda: cluster.resolve(server, "api") == {cluster.address(survivor)})
         cluster.wait_until_served(servers, [survivor])
-
-
-if __name__ == "__main__":
-    main()

@@ -9,14 +9,14 @@ endforeach
 # The tests' own code is not optimized, because optimizing it takes longer than running it.
 foreach t : unit_tests
   program = executable('test_' + t[0], t[1], dependencies: t[2] + [unit_test], override_options: ['optimization=0'])
-  test(t[0], fewer_rights, args: [exe_wrapper, program], suite: 'unit', timeout: 90)
+  test(t[0], drop_capabilities, args: [exe_wrapper, program], suite: 'unit', timeout: 90)
   quick_tests += program
 endforeach
 
 print_protocol = executable('print_protocol', 'print_protocol.c', dependencies: io)
-test('protocol', fewer_rights, suite: 'unit', args: [exe_wrapper, print_protocol, files('../../docs/internals/protocol.md')])
+test('protocol', drop_capabilities, suite: 'unit', args: [exe_wrapper, print_protocol, files('../../docs/internals/protocol.md')])
 quick_tests += print_protocol
 
 print_policy = executable('print_policy', 'print_policy.c', dependencies: [node, io])
-test('policy_page', fewer_rights, suite: 'unit', args: [exe_wrapper, print_policy, files('../../docs/security/policy.md')])
+test('policy_page', drop_capabilities, suite: 'unit', args: [exe_wrapper, print_policy, files('../../docs/security/policy.md')])
 quick_tests += print_policy

@@ -5,7 +5,9 @@ import os
 import signal
 import time
 
-from cluster import BUILD, HIVEMIND, Cluster, free_ports, main, until
+import pytest
+
+from cluster import BUILD, HIVEMIND, Cluster, free_ports, until
 
 CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 
@@ -87,6 +89,8 @@ def test_least():
         assert [line.split()[2] for line in pool.lines()] == ["1", "2", "3", "4", "4"], pool.lines()
 
 
+# The load must be high, then low, for a minute.
+@pytest.mark.full
 def test_load():
     with Pool(2, "min: 1, max: 2, load: 70", "host, vip") as pool:
         (pool.dir / "load-1").write_text("90")
@@ -100,7 +104,3 @@ def test_load():
         assert stopped == ["c1", "stop", "3", "web-2"], f"the idlest alone can have a VIP: {stopped}"
         until("it has left", lambda: stopped[3] not in c1.members())
         until("the other one serves", lambda: hosts(c1) == {"web-1", "web-2"} - {stopped[3]})
-
-
-if __name__ == "__main__":
-    main()

@@ -9,13 +9,13 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 import time
 import urllib.parse
 
-from cluster import Cluster, free_ports, main, until
+import pytest
+
+from cluster import Cluster, free_ports, until
 from dnsquery import A, NOERROR, NXDOMAIN, SRV, ask, serial
-from rights import needs
 from test_checks import NAME, serve_tls
 from test_doctor import CLOCK_LIBRARY
 from test_http import ADMIN, TOKENS, Api, start_node
@@ -813,9 +813,11 @@ def test_locks():
         assert (first, second) == (500, 500) and took < 4, f"who holds a lock has to learn of it soon, not after {took} s"
 
 
-def check_npm():
+@pytest.mark.full
+@pytest.mark.plain
+@pytest.mark.needs("npm")  # which fetches consul
+def test_npm_client():
     """In the full tests: it fetches npm's client."""
-    needs("npm")  # which fetches consul
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)
         subprocess.run(["npm", "install", "--silent", "--no-audit", "--no-fund", "consul@2.0.1"], cwd=cluster.dir, check=True,
@@ -885,10 +887,3 @@ def test_dns_names_stay():
         for name in ("service", "node", "web.service"):
             done = node.ask("dns add", "consul", name, 60, "NS", "x.")
             assert done.returncode == 1 and "reserved for the cluster's hosts and services" in done.stderr, done
-
-
-if __name__ == "__main__":
-    if sys.argv[1:] == ["npm"]:
-        check_npm()
-    else:
-        main()

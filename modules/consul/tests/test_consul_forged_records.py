@@ -4,7 +4,7 @@ import contextlib
 import http.client
 import json
 
-from cluster import free_ports, main, until
+from cluster import free_ports, until
 from commands import name, sized, varint
 from secure import Secure, done
 from test_compromised_roles import WRITE, Puppet, modules
@@ -70,7 +70,3 @@ def test_forged_lock_delays_end():
         done(node, "revoke", "evil-http")
         session = request("PUT", "session/create")["ID"]
         until("the lock is free", lambda: request("PUT", f"kv/leader?acquire={session}"))
-
-
-if __name__ == "__main__":
-    main()

@@ -3,7 +3,7 @@
 import shutil
 import subprocess
 
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from test_http import ADMIN, TOKENS, Api
 
 
@@ -67,7 +67,3 @@ def test_sessions_require_the_module_on_the_leader():
         until("the host is ready", host.is_healthy)
         status, error = Api(ports[2], ADMIN).refusal("PUT", "/v1/session/create")
         assert status == 500 and "has not loaded module consul" in error, (status, error)
-
-
-if __name__ == "__main__":
-    main()

@@ -11,12 +11,22 @@ import subprocess
 import tarfile
 import threading
 
-import places
-import rights
-from cluster import BUILD, Cluster, main, until
+import pytest
+
+import namespaces
+from cluster import BUILD, Cluster, until
 from paths import ROOT
 from test_containers import reader, services
 from test_recipes import PODMAN, UNPACKED, unpack
+
+pytestmark = [
+    pytest.mark.full,
+    pytest.mark.plain,
+    pytest.mark.exclusive,
+    pytest.mark.namespaces("net", "pid"),
+    pytest.mark.downloads(function=lambda _tests: unpack_packages()),
+    pytest.mark.needs("nginx_module", "machines"),
+]
 
 GUIDE = (ROOT / "docs/how-to/containers.md").read_text()
 TABLES = ("iptables", "libip6tc2")  # by which both lead published ports into containers
@@ -107,20 +117,17 @@ def make_image(name, directory):
     run(name, "import", directory / "image.tar", "empty")
 
 
+def unpack_packages():
+    for packages in *PACKAGES.values(), PODMAN_WITH_DNS:
+        unpack(*packages)
+
+
 @contextlib.contextmanager
 def machine(name, packages=None):
     """A machine with this engine, a node, nginx and the reader of labels; the node."""
     packages = packages or PACKAGES[name]
-    if not os.environ.get("HIVEMIND_INSIDE"):
-        rights.needs("machines")
-        try:
-            for needed in *PACKAGES.values(), PODMAN_WITH_DNS:  # all later tests also run without a network
-                unpack(*needed)
-        except subprocess.CalledProcessError as error:
-            rights.skip(f"packages cannot be downloaded: {error.stderr.decode()}")
-    places.enter(processes=True)
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(0)
+        net = namespaces.Net(0)
         stack.callback(net.close)
         net.add(f"{ADDRESS}/24")
         net.add(f"{RESOLVER}/24")
@@ -230,7 +237,3 @@ def test_podman_containers_resolve_cluster_names():
 
 def test_podman():
     check_engine("podman")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,15 +1,15 @@
 """Tests services that are announced by container labels, with a fake container engine."""
 
 import contextlib
-import os
 import pathlib
 import re
 import signal
 import socket
 import subprocess
 
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
-from rights import needs
+import pytest
+
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from fake_engine import Engine
 
 
@@ -377,9 +377,9 @@ def test_many_at_once():
         assert list(services(node).values()) == ["served"] * len(ports)
 
 
+@pytest.mark.needs("ptrace")  # every command hides its memory, and with it how often it reads
 def test_many_open_ports():
     """An event has not all ports looked at, and one that closes is noticed all the same."""
-    needs("ptrace")  # every command hides its memory, and with it how often it reads
     with Cluster() as cluster:
         node = cluster.add("web-1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
         path, ports = cluster.dir / "engine.sock", free_ports(30)
@@ -401,7 +401,3 @@ def test_many_open_ports():
             assert reads() - before < 8 * one_look, (reads() - before, one_look)
             engine.listeners[1].close()
             until("the closed port is left out", lambda: "nothing is listening" in services(node)[ports[1]])
-
-
-if __name__ == "__main__":
-    main()

@@ -4,18 +4,18 @@ import os
 import signal
 import sys
 
-import places
-import rights
+import namespaces
+import requirements
 from cluster import BUILD, until
-from test_federation import says, site, three
+from federation_cluster import says, site, three
 
 TEXT = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n"
 
 
 def main():
-    if barred := rights.why_not("networks"):
+    if barred := requirements.unavailable_reason("networks"):
         sys.exit(f"demo federation: this needs root, and network namespaces ({barred})")
-    places.enter()
+    namespaces.enter()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     with three(1, [TEXT] * 3, roles="control, dc, dns, host") as dcs:
         print("-- starting three data centers: ber, sto and dc-1", flush=True)

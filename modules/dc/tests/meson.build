@@ -3,12 +3,6 @@ unit_tests += [
   ['federation_list', files('test_federation_list.c'), [module_dependency['dc'], modules]],
 ]
 
-system_tests += [
-  {'name': 'compromised_dc', 'script': files('test_compromised_dc.py'), 'priority': 1},
-  {'name': 'federation', 'script': files('test_federation.py'), 'priority': 1},
-  {'name': 'federation_https', 'script': files('test_federation_https.py'), 'suite': 'plain'},
-]
-
 simulations += {'dc': {
   'sources': files('simulation.c'),
   'dependencies': [module_dependency['dc']],

@@ -3,11 +3,15 @@
 import contextlib
 import socket
 
-from cluster import main, until
+import pytest
+
+from cluster import until
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
 from secure import Secure, done
-from test_compromised_roles import (REQUEST_DC, LIST, MEMBER, READ, WRITE, Puppet, admit_puppet, answer, cpu_seconds, dc_list, dc_record,
-                                    found_dc, modules, site)
+from test_compromised_roles import (REQUEST_DC, LIST, MEMBER, READ, WRITE, Puppet, admit_puppet, answer, cpu_seconds,
+                                    dc_list, dc_record, found_dc, modules, site)
+
+pytestmark = pytest.mark.slow
 
 DC_REQUEST, DC_OFFERS = 1, 5
 REVIEW = 3
@@ -142,7 +146,3 @@ def test_a_removed_zone_loses_its_records():
         reader = admit_puppet(cluster, "store")
         until("the record is deleted", lambda: b"gone.arpa" not in reader.do(LIST, "dc.dns"), 30)
         assert b"home.arpa shop" in reader.do(LIST, "dc.dns")
-
-
-if __name__ == "__main__":
-    main()

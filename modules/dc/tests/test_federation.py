@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import contextlib
-import json
 import pathlib
 import re
 import signal
@@ -10,66 +9,18 @@ import subprocess
 import tempfile
 import time
 
-import cluster
+import pytest
+
 import metrics_table
-import places
 from cluster import until
+from federation_cluster import PORT, says, site, three
 from secure import voters
 
-PORT = 9610
-
-
-class DC(cluster.Cluster):
-    """One data centre of `count` control nodes."""
-
-    def __init__(self, net, number, count, federation, roles="control, dc", text=""):
-        super().__init__()
-        self.places = net.places[3 * number:3 * number + count]
-        self.spare = net.places[3 * number + 2]  # for a host, where there are fewer than three
-        join = ", ".join(place.address for place in self.places)
-        for i, place in enumerate(self.places):
-            node = self.add(f"c{i}", PORT, roles, text + f"join: [{join}]\ndc: {{key_file: {federation}, near: [sto, typo]}}\n" +
-                            ("control: {bootstrap: true}\n" if i == 0 else ""), host=place.address)
-            node.inside = place.inside
-            node.start()
-
-    def node(self):
-        return next(node for node in self.nodes.values() if node.alive())
-
-    def dc(self, *words):
-        count = 2 if words[0] == "gip" else 1
-        return self.node().ask(" ".join(("dc", *words[:count])), *words[count:])
-
-    def rows(self):
-        done = self.dc("list", "--format", "json")
-        return {row["name"]: row["state"] for row in json.loads(done.stdout)} if done.stdout else {"error": done.stderr}
-
-
-@contextlib.contextmanager
-def three(first=3, texts=("", "", ""), **more):
-    net = places.Net(9)
-    with contextlib.ExitStack() as stack:
-        stack.callback(net.close)
-        keys = stack.enter_context(cluster.Cluster())
-        dcs = [stack.enter_context(DC(net, i, first if i == 0 else 1, keys.key, text=text, **more))
-               for i, text in enumerate(texts)]
-        for dc in dcs:
-            for node in dc.nodes.values():
-                until(f"{node.name} is ready", node.is_healthy)
-        yield dcs
-
-
-def site(name, dc, number=0):
-    return f"{name},{dc.places[number].address},{PORT}"
-
-
-def says(done, text, code=0):
-    assert done.returncode == code and text in done.stdout + done.stderr, done
+pytestmark = [pytest.mark.slow, pytest.mark.namespaces("net")]
 
 
 def test_list():
     """The list changes by the yes of all, and without it nothing changes."""
-    places.enter()
     with three() as (ber, sto, dc1):
         for dc in (ber, sto, dc1):
             until("all have their state", lambda dc=dc: dc.rows() == {"dc-0": "standalone"})
@@ -141,7 +92,6 @@ def test_list():
 
 def test_both_have_moved():
     """At the same time, so that neither can tell the other."""
-    places.enter()
     with three(1) as (ber, sto, _other):
         until("ber has its state", lambda: "dc-0" in ber.rows())
         says(ber.dc("add", site("sto", sto), "--as", "ber"), "sto is a member")
@@ -161,7 +111,6 @@ def test_both_have_moved():
 
 def test_a_node_that_is_cut_off_stands_for_no_dc():
     """It still reaches the other DC. By its old members it is the one that decides, and it is asked first."""
-    places.enter()
     text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\nservices: [{name: web, port: 80}]\n"
     with three(3, [text] * 2, roles="control, dc, dns, host") as (ber, sto):
         def offered(node, by):
@@ -188,7 +137,6 @@ def test_a_node_that_is_cut_off_stands_for_no_dc():
 
 
 def test_a_lost_offer_is_repeated_without_a_quorum():
-    places.enter()
     text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n"
     with three(3, [text] * 2, roles="control, dc, dns, host") as (ber, sto):
         receiver = sto.node()
@@ -222,7 +170,6 @@ def test_a_lost_offer_is_repeated_without_a_quorum():
 
 
 def test_a_revoked_node_does_not_speak_for_its_dc():
-    places.enter()
     with three(3, ["", ""]) as (ber, sto):
         until("all vote", lambda: len(voters(ber.node())) == 3)
         until("sto is added", lambda: "list version 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
@@ -240,7 +187,6 @@ def test_a_revoked_node_does_not_speak_for_its_dc():
 
 
 def test_silence_is_seen_after_many_other_names():
-    places.enter()
     with three(1) as (ber, sto, osl):
         for number in range(100):
             until("it fails", lambda n=number: "does not respond" in ber.dc("add", f"x{n},{sto.places[0].address},1", "--as", "ber").stderr)
@@ -252,7 +198,6 @@ def test_silence_is_seen_after_many_other_names():
 
 def test_decision_without_quorum():
     """All have agreed to a change, but the cluster that asked them cannot commit it in time."""
-    places.enter()
     with three() as (ber, sto, dc1), concurrent.futures.ThreadPoolExecutor() as pool:
         until("all three vote", lambda: ber.node().facts().get("control.voters") == "3", 30)
         says(ber.dc("add", site("sto", sto), "--as", "ber"), "list version 2")
@@ -274,7 +219,6 @@ def test_decision_without_quorum():
 
 def test_states_block_address_changes():
     """The states invited and candidate-review block VIP and GIP commands until the stored deadline."""
-    places.enter()
     with contextlib.ExitStack() as stack:
         pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor())
         text = ("vip: {command: /bin/true}\nservices: [{name: web, port: 80, check: {none: true}}]\n"
@@ -326,7 +270,6 @@ def test_states_block_address_changes():
 
 def test_answers():
     """A name leads to another data centre while its service is not healthy in this one."""
-    places.enter()
     with contextlib.ExitStack() as stack:
         command = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory())) / "move-ip"
         said = command.with_suffix(".said")
@@ -484,7 +427,3 @@ def test_answers():
         node.file.write_text(re.sub("^dc: .*$", "", node.text.replace("control, dc, dns", "control, dns"), flags=re.MULTILINE))
         node.start()
         until("doctor says so", lambda: "no node has the dc role" in node.ask("doctor").stdout)
-
-
-if __name__ == "__main__":
-    cluster.main()

@@ -6,11 +6,13 @@ import re
 import subprocess
 import tempfile
 
+import pytest
+
 import cluster
-import places
-import rights
 from cluster import until
-from test_federation import says, site, three
+from federation_cluster import says, site, three
+
+pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net"), pytest.mark.needs("mounts", "uacme")]
 
 # nginx as `init` sets it up, as much of it as an authority sees.
 NGINX = """load_module %(build)s/nginx/ngx_hivemind.so;
@@ -36,8 +38,6 @@ exit 2
 
 def test_certificates():
     """An authority may ask any data centre: each answers for the orders of the others, as long as they run."""
-    places.enter()
-    rights.needs("mounts", "uacme")
     text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\nservices: [{name: web, port: 80, vhosts: [shop.example]}]\n"
     with contextlib.ExitStack() as stack:
         place = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -87,7 +87,3 @@ def test_certificates():
         says(dcs[1].node().ask("revoke", "nginx"), "Revoked nginx")
         until("a data centre whose last nginx is revoked offers nothing",
               lambda: not re.search(r"^_sto.shop .* A ", dcs[0].node().ask("dns list", "example").stdout, re.MULTILINE))
-
-
-if __name__ == "__main__":
-    cluster.main()

@@ -4,9 +4,4 @@ unit_tests += [
   ['module_host_checks', [files('test_module_host_checks.c'), module_fixture], [modules]],
 ]
 
-system_tests += [
-  {'name': 'announce', 'script': files('test_announce.py')},
-  {'name': 'checks', 'script': files('test_checks.py')},
-]
-
 fuzzers += [['http', files('fuzz_http.c'), []]]

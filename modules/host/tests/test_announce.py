@@ -6,7 +6,7 @@ import shlex
 import socket
 import subprocess
 
-from cluster import HIVEMIND, Cluster, free_ports, main, until
+from cluster import HIVEMIND, Cluster, free_ports, until
 from test_checks import NAME, serve_plain
 
 
@@ -93,7 +93,3 @@ def test_host_with_the_token_of_another_role():
         assert control.ask("allow", "h1", "host").returncode == 0
         until("the advice disappears", lambda: host.json("status")["summary"] == "healthy")
         assert control.json("services", "web")
-
-
-if __name__ == "__main__":
-    main()

@@ -10,8 +10,9 @@ import ssl
 import subprocess
 import threading
 
-from cluster import BUILD, Cluster, free_ports, main, until
-from rights import needs
+import pytest
+
+from cluster import BUILD, Cluster, free_ports, until
 
 CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 NAME = "shop.corp.internal"
@@ -137,9 +138,9 @@ def test_a_limit_for_the_size_of_files():
         until("it names its disk", lambda: "disk" in node.ask("status").stdout)
 
 
+@pytest.mark.needs("networks")
 def test_a_closed_port_that_the_probe_gets():
     """The kernel gives a connection the very port that it asks for, and so connects it to itself."""
-    needs("networks")
     with Cluster() as cluster:
         node = cluster.add("one", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n"
                            "services: [{name: web, port: 40000, check: {tcp: true, interval: 100ms}}]\n")
@@ -222,9 +223,9 @@ def children(pid):
     return found
 
 
+@pytest.mark.needs("processes")
 def test_process_1():
     """In a container the node reaps what commands leave behind, and is stopped as everywhere."""
-    needs("processes")
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\nservices: [{name: web, "
                            f"port: 80, check: {{command: 'echo >>{cluster.dir}/runs; tail -f /dev/null | cat', interval: 100ms, "
@@ -238,7 +239,3 @@ def test_process_1():
         assert zombies <= 3, zombies
         os.kill(first, signal.SIGTERM)
         assert node.wait() == 0 and node.logged("stopped")
-
-
-if __name__ == "__main__":
-    main()

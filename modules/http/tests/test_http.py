@@ -10,12 +10,12 @@ import re
 import signal
 import socket
 import subprocess
-import sys
 import time
 
-from cluster import ENVIRONMENT, Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import ENVIRONMENT, Cluster, free_ports, hivemind, until
 from paths import ROOT
-from rights import needs
 
 
 class Api:
@@ -611,9 +611,11 @@ services[0].hots;
 """
 
 
-def check_types():
+@pytest.mark.full
+@pytest.mark.plain
+@pytest.mark.needs("npm")  # which fetches a generator
+def test_generated_types():
     """In the full tests: a client with types is generated from the description, and compiled."""
-    needs("npm")  # which fetches a generator
     with Cluster() as cluster:
         _, port = start_node(cluster)
         (cluster.dir / "api.json").write_text(json.dumps(Api(port).get("/openapi.json")))
@@ -623,10 +625,3 @@ def check_types():
                         "node_modules/.bin/tsc --noEmit --strict client.ts"):
             done = subprocess.run(command.split(), cwd=cluster.dir, capture_output=True, text=True, check=False)
             assert done.returncode == 0, (command, done.stdout, done.stderr)
-
-
-if __name__ == "__main__":
-    if sys.argv[1:] == ["types"]:
-        check_types()
-    else:
-        main()

@@ -9,7 +9,7 @@ import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import Cluster, free_ports, main, until
+from cluster import Cluster, free_ports, until
 from test_http import Api, start_node, start_with_tokens
 
 WAIT_S = 20
@@ -218,7 +218,3 @@ def test_other_tokens():
             old.close()
             idle.close()
         assert Api(port, name).refusal("GET", "/events")[0] == 401
-
-
-if __name__ == "__main__":
-    main()

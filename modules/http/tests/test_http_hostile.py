@@ -12,10 +12,11 @@ import signal
 import socket
 import time
 
-from cluster import Cluster, free_ports, main, until
+import pytest
+
+from cluster import Cluster, free_ports, until
 from test_http import ADMIN, TOKENS, Api, start_with_tokens
 
-STREAMS = int(os.environ.get("HIVEMIND_HTTP_STREAMS", "1000"))  # idle ones; a tenth as many slow clients
 QUICK_S = 5  # where seconds are lost, the machine is busy; where a client is waited for, it is a minute
 
 
@@ -135,21 +136,22 @@ def timed(what, done):
     assert took < QUICK_S, f"{what} took {took} s"
 
 
-def test_crowd():
+@pytest.mark.parametrize("stream_count", [1000, pytest.param(10000, marks=[pytest.mark.full, pytest.mark.exclusive])])
+def test_crowd(stream_count):
     """Slow clients and idle event streams, and the node works as if they were not there."""
     allow_descriptors()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         first, node, port = start_two(cluster)
         slow = b"POST /services HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n{"
         stream = b"GET /events HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n"
-        for i in range(STREAMS):
+        for i in range(stream_count):
             stack.enter_context(connect(port, stream))
             if i % 500 == 499:  # more at once than the kernel keeps would be dropped
                 until("they are there", lambda n=i: int(node.facts()["http.streams"]) == n + 1)
-        for i in range(STREAMS // 10):  # last, because they are closed after 10 s
+        for i in range(stream_count // 10):  # last, because they are closed after 10 s
             stack.enter_context(connect(port, slow[:10 + i % 60]))
-        until("all are there", lambda: int(node.facts()["http.streams"]) == STREAMS and
-              int(node.facts()["http.connections"]) >= STREAMS * 11 // 10, 60)
+        until("all are there", lambda: int(node.facts()["http.streams"]) == stream_count and
+              int(node.facts()["http.connections"]) >= stream_count * 11 // 10, 60)
         for i in range(5):
             timed("announce", lambda i=i: node.ask("announce", "web", 8000 + i).returncode == 0)
             timed("GET /services", lambda: Api(port).get("/services"))
@@ -157,7 +159,7 @@ def test_crowd():
         assert first.members() == node.members() == ["a", "b"]
         for one in (first, node):
             assert not one.logged("failed"), "a member was taken for dead"
-        assert int(node.facts()["http.streams"]) == STREAMS
+        assert int(node.facts()["http.streams"]) == stream_count
 
 
 def test_all_connections_taken():
@@ -399,7 +401,3 @@ def test_removed_node():
         first.signal(signal.SIGCONT)
         until("it is back", lambda: api.send("POST", "/services", {"name": "web", "port": 80})[0] == 200)
         assert pathlib.Path(f"/proc/{node.process.pid}").exists()
-
-
-if __name__ == "__main__":
-    main()

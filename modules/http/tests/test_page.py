@@ -1,7 +1,8 @@
 """Tests the web UI of role http in Debian's Chromium, against a mock node (mock_node.py).
 
-    test_page.py [TEST..]        the tests; test_accessibility fetches axe-core (MPL 2.0) from npm
-    test_page.py picture FILE    the picture of the README
+test_accessibility fetches axe-core (MPL 2.0) from npm. To regenerate the picture of the README, run:
+
+    tests/python.sh modules/http/tests/test_page.py picture FILE
 """
 
 import atexit
@@ -18,10 +19,14 @@ import tempfile
 import time
 import urllib.request
 
+import pytest
+
 from browser import Browser
-from cluster import Cluster, free_ports, main, until
+from cluster import Cluster, free_ports, until
 from mock_node import PAGE, Mock, documented_headers
-from rights import needs
+from requirements import require
+
+pytestmark = pytest.mark.plain
 
 AXE = "axe-core@4.14.1"
 BYTES_MAX = 100_000
@@ -111,23 +116,30 @@ def thousands(node, count=10_000):
 
 # ---- tests ----
 
-def with_page(cluster=None, **options):
-    """Calls the test with a node that has this cluster, and the page of it in a browser."""
-    def wrap(test):
-        @functools.wraps(test)
-        def run():
-            browser = the_browser()
-            browser.resize(1280, 900)
-            with Mock(**options) as node:
-                if cluster:
-                    cluster(node)
-                browser.open(node.url)
-                test(node, browser)
-                assert not browser.complaints, browser.complaints
-                others = [url for url in browser.requests if not url.startswith((node.url, "data:", "about:"))]
-                assert not others, f"the page asked others: {others}"
-        return run
-    return wrap
+@pytest.fixture
+def node(request):
+    """A mock node, configured by with_page()."""
+    populate, options = request.param
+    with Mock(**options) as mock:
+        if populate:
+            populate(mock)
+        yield mock
+
+
+@pytest.fixture
+def browser(node):
+    """A browser that shows the node's page. The page must cause no errors and no requests to other servers."""
+    browser = the_browser()
+    browser.resize(1280, 900)
+    browser.open(node.url)
+    yield browser
+    assert not browser.complaints
+    assert not [url for url in browser.requests if not url.startswith((node.url, "data:", "about:"))]
+
+
+def with_page(populate=None, **options):
+    """Configures the fixture `node`: populate(node) adds a cluster, and `options` are passed to Mock."""
+    return pytest.mark.parametrize("node", [(populate, options)], indirect=True, ids=[populate.__name__ if populate else "empty"])
 
 
 def test_one_small_file():
@@ -457,7 +469,7 @@ def test_a_real_node():
 
 
 def fetch_axe():
-    needs("npm")  # it fetches axe-core
+    require("npm")  # it fetches axe-core
     with tempfile.TemporaryDirectory() as place:
         subprocess.run(["npm", "pack", "--silent", AXE], cwd=place, check=True, stdout=subprocess.DEVNULL)
         archive = next(pathlib.Path(place).glob("*.tgz"))
@@ -465,20 +477,18 @@ def fetch_axe():
                               text=True).stdout
 
 
-def check_accessibility():
+@pytest.mark.full
+@with_page(night)
+def test_accessibility(node, browser):
     axe = fetch_axe()
-
-    @with_page(night)
-    def check(node, browser):
-        for width, dark, place in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),
-                                   (360, True, "#service=web")):
-            browser.resize(width, 900, dark)
-            browser.open(node.url + place)
-            browser.until(READY)
-            browser.run(axe + ";0")
-            found = browser.run("axe.run().then(done => done.violations)")
-            assert not found, json.dumps(found, indent=1)
-    check()
+    for width, dark, place in ((1280, False, ""), (1280, True, "#member=web-3"), (360, False, "#find=api.corp.internal"),
+                               (360, True, "#service=web")):
+        browser.resize(width, 900, dark)
+        browser.open(node.url + place)
+        browser.until(READY)
+        browser.run(axe + ";0")
+        found = browser.run("axe.run().then(done => done.violations)")
+        assert not found, json.dumps(found, indent=1)
 
 
 def take_picture(file):
@@ -493,10 +503,4 @@ def take_picture(file):
 
 
 if __name__ == "__main__":
-    match sys.argv[1:]:
-        case ["picture", picture]:
-            take_picture(picture)
-        case ["accessibility"]:
-            check_accessibility()
-        case _:
-            main()
+    take_picture(sys.argv[2])

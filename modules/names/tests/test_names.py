@@ -389,8 +389,3 @@ def test_the_log_of_a_role_has_room():
         assert "kept" in node.ask("log read", "log-59").stdout
         assert node.ask("log create", "log-0").returncode != 0
         good(node, "check", "db")
-
-
-if __name__ == "__main__":
-    from cluster import main
-    main()

@@ -5,16 +5,6 @@ unit_tests += [
   ['store_replica', files('test_store_replica.c'), [store]],
 ]
 
-system_tests += [
-  {'name': 'store', 'script': files('test_store.py'), 'priority': 1},
-  {'name': 'store_order', 'script': files('test_store_order.py')},
-  {'name': 'store_resync', 'script': files('test_store_resync.py')},
-  {'name': 'store_streams', 'script': files('test_store_streams.py')},
-  {'name': 'blog', 'script': files('test_blog.py'), 'args': ['test_each_side_posts']},
-  {'name': 'blog_browser', 'script': files('test_blog.py'), 'args': ['test_in_a_browser'], 'suite': 'plain',
-   'timeout': 120},
-]
-
 fuzzers += [['store', files('fuzz_store.c'), [store]]]
 bench_programs += [['store_delay', files('bench/store_delay.c'), [store]]]
 

@@ -6,12 +6,13 @@ import re
 import threading
 import xml.etree.ElementTree
 
-import places
-from blog_sites import Visitor, start, start_nginx
-from cluster import Cluster, main, until
-from demo import Cluster as Demo
+import pytest
 
+import namespaces
+from blog_sites import Visitor, start, start_nginx
 from browser import Browser
+from cluster import Cluster, until
+from demo import Cluster as Demo
 
 EVIL = "<script>alert(1)</script>\"'&\x08"
 ESCAPED = "&lt;script&gt;alert(1)&lt;/script&gt;&quot;&#x27;&amp;"
@@ -43,11 +44,11 @@ def check_wrong_input(site, ann):
     assert nobody.send(site, "post", title="x", text="x")[0] == 403
 
 
+@pytest.mark.namespaces("net")
 def test_each_side_posts():
     """One site is cut off, and both sides post; when it is back each post is once in every timeline."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(3)
+        net = namespaces.Net(3)
         stack.callback(net.close)
         net.add("10.9.0.100/24")
         a, b, c = sites = [place.address for place in net.places]
@@ -90,6 +91,7 @@ def test_each_side_posts():
         assert len(feed.findall("channel/item")) == 3
 
 
+@pytest.mark.plain
 def test_in_a_browser():
     """An open page behind nginx shows what is posted anywhere, also when the site that it came from has gone."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
@@ -112,7 +114,3 @@ def test_in_a_browser():
         browser.until("changes.readyState == EventSource.CLOSED")
         browser.run("dispatchEvent(new Event('focus'))")
         browser.until("changes.readyState == EventSource.OPEN")
-
-
-if __name__ == "__main__":
-    main()

@@ -17,8 +17,12 @@ import urllib.parse
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
-import places
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
+import pytest
+
+import namespaces
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+
+pytestmark = pytest.mark.slow
 
 
 TOKEN = "0123456789abcdef-all"
@@ -486,9 +490,9 @@ def test_following():
             assert ("many:new", {"x": x}) in seen, (seen, x)
 
 
+@pytest.mark.namespaces("net")
 def test_faults_are_told():
     """The status names a replica whose disk is full, and others go on, also for its clients."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         small = cluster.dir / "small"
         small.mkdir()
@@ -525,11 +529,11 @@ def test_faults_are_told():
         until("status names the log's reserve", lambda: "has used 6 of its 16 MiB" in nodes[0].ask("status").stdout)
 
 
+@pytest.mark.namespaces("net")
 def test_each_side_writes():
     """Two sides of a partition write; one exchange after it has healed all have the same."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(3)
+        net = namespaces.Net(3)
         stack.callback(net.close)
         a, b, c = three(cluster, net)
         run(a, "create", "blog")
@@ -611,11 +615,11 @@ def test_the_first_replica_starts_again():
         assert "saved on 1 of 3" in run(a, "set", "blog", "alone", "x:=1")
 
 
+@pytest.mark.namespaces("net")
 def test_a_slow_line():
     """A replica gets large rows over a line that takes seconds for each, and the cluster never takes its machine for dead."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(3)
+        net = namespaces.Net(3)
         stack.callback(net.close)
         a, b, c = three(cluster, net)
         run(a, "create", "blog")
@@ -861,7 +865,3 @@ def test_a_clock_that_is_ahead():
         until("it writes alone", lambda: "on 1 of 3" in c.ask("store set", "blog", "alone", "x:=1").stdout)
         until("that lasts", lambda: any(one["delay_ms"] > 12000 for one in a.json("store status", "blog")[0]["replicas"]))
         assert "not replicated yet" in run(a, "remove", "blog", "s3", code=1)
-
-
-if __name__ == "__main__":
-    main()

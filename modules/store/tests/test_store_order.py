@@ -4,7 +4,7 @@ import json
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from test_store import CLOCK_LIBRARY, TOKEN, ask, own_rows
 
 
@@ -136,7 +136,3 @@ def test_a_discarded_write_does_not_block_its_row():
         until("the write is discarded", lambda: "row" not in own_rows(node))
         write(node, {"patch": "row", "row": {"v": 2}})
         until("the next write is replicated", lambda: own_rows(other).get("row") == {"v": 2})
-
-
-if __name__ == "__main__":
-    main()

@@ -4,8 +4,10 @@ import contextlib
 import json
 import shutil
 
-import places
-from cluster import Cluster, free_ports, main, until
+import pytest
+
+import namespaces
+from cluster import Cluster, free_ports, until
 from test_store import own_rows, run, three
 
 
@@ -47,10 +49,10 @@ def test_an_image_from_when_it_had_the_only_replica():
         until("it goes with the dataset", lambda: not before.exists())
 
 
+@pytest.mark.namespaces("net")
 def test_a_resync_waits_for_its_backup():
     """A replica with an unreplicated row must copy the dataset, but cannot open its .aside file."""
-    places.enter()
-    with Cluster() as cluster, contextlib.closing(places.Net(3)) as net:
+    with Cluster() as cluster, contextlib.closing(namespaces.Net(3)) as net:
         a, _, c = three(cluster, net)
         run(a, "create", "blog")
         until("all replicas are ready", lambda: "of 3" in a.ask("store set", "blog", "shared", "x=1").stdout and own_rows(c))
@@ -69,7 +71,3 @@ def test_a_resync_waits_for_its_backup():
         until("the resync has finished", lambda: "alone" not in own_rows(c))
         assert json.loads(aside.read_text()) == {"patch": "alone", "row": {"x": "1"}}
         until("the error is cleared", lambda: "cannot be saved" not in c.ask("status").stdout)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
 """Role store: several followers of a dataset at one node."""
 
-from cluster import Cluster, free_ports, main, until
+from cluster import Cluster, free_ports, until
 from test_store import Stream, ask, run, three
 
 
@@ -27,7 +27,3 @@ def test_client_that_does_not_read():
                 pass
             awake.answer.close()
         asleep.answer.close()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,7 +1,3 @@
 unit_tests += [
   ['module_vip', [files('test_module_vip.c', '../control_side.c'), module_fixture], [module_dependency['vip'], modules]],
 ]
-
-system_tests += [
-  {'name': 'vip', 'script': files('test_vip.py'), 'priority': 1},
-]

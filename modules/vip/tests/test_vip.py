@@ -13,10 +13,14 @@ import sys
 import threading
 import time
 
+import pytest
+
 import metrics_table
-import places
-from cluster import HIVEMIND, Cluster, main, until
+import namespaces
+from cluster import HIVEMIND, Cluster, until
 from test_modules import build_forger
+
+pytestmark = [pytest.mark.slow, pytest.mark.namespaces("net")]
 
 VIP = "10.9.0.100"
 PORT = 9610
@@ -122,7 +126,7 @@ def serve(node, cluster, stack):
 
 def begin(cluster, stack, count=3, barred=(), more="", roles="host, http, vip"):
     """A control node, and hosts w1, w2 .. with the role, and `more` in their configurations."""
-    net = places.Net(count + 1)
+    net = namespaces.Net(count + 1)
     stack.callback(net.close)
     net.add("10.9.0.254/24")
     control = cluster.add("c1", PORT, "control", "control: {bootstrap: true}\n", host=net.places[0].address)
@@ -156,7 +160,6 @@ def holder(node, hosts):
 
 
 def test_holder_fails():
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, hosts = begin(cluster, stack)
         observer = Observer(net.bridge)
@@ -279,7 +282,6 @@ def test_holder_fails():
 
 def test_cut_off():
     """Without a control node the holder keeps the address, until another machine claims it."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, hosts = begin(cluster, stack, roles="dns, host, http, vip", more=
                                     "restart_grace: 4s\ndns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n")
@@ -366,7 +368,6 @@ def test_cut_off():
 
 
 def test_requests():
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, hosts = begin(cluster, stack, 2, barred=["w2"])
         one, barred = hosts
@@ -530,7 +531,6 @@ def begin_in_a_cloud(cluster, stack):
 
 def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
     """Another host may have the VIP by now, and this one may be revoked."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         control, host, phase, told = begin_in_a_cloud(cluster, stack)
         control.kill()
@@ -546,7 +546,6 @@ def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
 
 def test_a_holder_that_has_paused_leaves_the_provider_alone():
     """Runs for pauses came later and later, so also when the machine was cut off, and another one had the VIP."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         control, host, _, told = begin_in_a_cloud(cluster, stack)
         until("the address has been renewed", lambda: "valid_lft 3sec" in addresses(host))
@@ -561,7 +560,6 @@ def test_a_holder_that_has_paused_leaves_the_provider_alone():
 
 def test_nobody_is_left():
     """The last host with the role loses it: no role vip is there to tell, so a control node does."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, control, (host,) = begin(cluster, stack, 1)
         assert control.ask("vip add", f"{VIP}/24", "--service", "web").returncode == 0
@@ -591,7 +589,6 @@ def test_nobody_is_left():
 
 
 def test_a_long_name_of_the_interface():
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, control, (host,) = begin(cluster, stack, 1)
 
@@ -617,7 +614,6 @@ sys.stdin.read()
 
 
 def test_many_connections_are_closed_off_the_event_loop():
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, _, (host,) = begin(cluster, stack, 1)
 
@@ -635,7 +631,6 @@ def test_many_connections_are_closed_off_the_event_loop():
 
 
 def test_forged_records():
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net, control, (host,) = begin(cluster, stack, 1)
         assert control.ask("vip add", VIP, "--service", "web").returncode == 0
@@ -652,7 +647,6 @@ def test_forged_records():
 
 def test_name_server_is_not_at_a_vip():
     """The next holder may have no DNS server."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         _, control, (host,) = begin(cluster, stack, 1, more="dns: {zones: [{name: corp.internal}]}\n", roles="dns, host, vip")
         assert control.ask("vip add", VIP, "--service", "web").returncode == 0
@@ -660,7 +654,3 @@ def test_name_server_is_not_at_a_vip():
         answer = lambda: host.ask("dns query", "w1.ns.host.corp.internal").stdout
         until("a later address is named", lambda: "10.9.0.77" in answer())
         assert VIP not in answer(), answer()
-
-
-if __name__ == "__main__":
-    main()

@@ -19,9 +19,13 @@ import sys
 import tempfile
 import threading
 
+import pytest
+
 from cluster import BUILD, DEADLINE_S, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
-from rights import needs
+
+# Has sockets in /run/hivemind, where other tests look for nodes.
+pytestmark = pytest.mark.exclusive
 
 # Every group of commands, by the words that lead to it, and what is in it.
 GROUPS = {
@@ -291,9 +295,9 @@ def test_shutdown_logs_no_error_for_a_node_without_services():
         assert "broken.sock" in output and "node c1" not in output and "not found" not in output, output
 
 
+@pytest.mark.needs("mounts")
 def test_the_daemon_is_meant_while_it_is_down():
     """Where /etc/hivemind has a daemon's file nobody means nginx's node, or another daemon, instead."""
-    needs("mounts")
     enabled = "/etc/systemd/system/multi-user.target.wants"
     with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as other:
         def ask(files, daemons=()):
@@ -638,6 +642,9 @@ def lite_is_routed(directory, path, nginx, port, env):
         lite.wait()
 
 
+# Needs the nginx module, which a build with sanitizers lacks.
+@pytest.mark.sanitized
+@pytest.mark.plain
 def test_dev():
     with tempfile.TemporaryDirectory() as directory:
         env = {**ENVIRONMENT, "XDG_RUNTIME_DIR": directory}
@@ -718,8 +725,3 @@ def test_dev_ends_with_its_terminal():
                     dev.kill()
             assert not any(path.exists() for path in paths), "its socket stays"
             assert not list(pathlib.Path(directory).glob("hivemind-dev-*")), "its directory stays"
-
-
-if __name__ == "__main__":
-    from cluster import main
-    main()

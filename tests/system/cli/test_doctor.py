@@ -14,8 +14,12 @@ import socket
 import subprocess
 import sys
 
-import places
+import pytest
+
+import namespaces
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, shared_keys, until, write_token
+
+pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "pid"), pytest.mark.needs("nginx_module")]
 
 USER, UID = "daemon", 1
 STRANGER = 65534
@@ -178,7 +182,7 @@ class World:
             file = self.dir / "bin" / name
             file.write_text(f"#!/bin/sh\n{text}\n")
             file.chmod(0o755)
-        net = places.Net(4)
+        net = namespaces.Net(4)
         stack.callback(net.close)
         stack.callback(self.end)
         for path in PRIVATE:
@@ -189,7 +193,7 @@ class World:
         self.web = Machine(self, net.places[3], "web", "host, dns",
                            f"services: [{{name: web, port: 8080}}]\n"
                            f"dns: {{zones: [{{name: {ZONE}}}]}}\n")
-        self.disk = places.Disk(self.web.dir / "disk", 64)
+        self.disk = namespaces.Disk(self.web.dir / "disk", 64)
         stack.callback(self.disk.close)
         self.web.run(f"exec {sys.executable} -m http.server 8080")
         self.machines = [*self.controls, self.web]
@@ -692,6 +696,8 @@ def fault_nginx_other_abi(world):
 FAULTS = {name[6:]: value for name, value in globals().items() if name.startswith("fault_")}
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_faults():
     with contextlib.ExitStack() as stack:
         world = World(stack)
@@ -749,13 +755,13 @@ def test_notes():
     """No faults, perhaps: a default route that leads into a tunnel, and a resolver that does not know the zone."""
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster())
-        net = places.Net(2)
+        net = namespaces.Net(2)
         stack.callback(net.close)
         here, there = net.places
         tunnel = "ip link add wg0 type veth peer name end; ip link set end up; ip link set wg0 up; " \
             "ip address add 10.66.0.2/32 dev wg0; ip route add default dev wg0"
         subprocess.run([*here.inside, "sh", "-ec", tunnel], check=True)
-        places.cover(stack, cluster.dir, "/etc/resolv.conf", f"nameserver {there.address}\n")
+        namespaces.cover(stack, cluster.dir, "/etc/resolv.conf", f"nameserver {there.address}\n")
         resolver = subprocess.Popen([*there.inside, sys.executable, "-c", NO_NAME, there.address])
         stack.callback(resolver.kill)
         check = f"[ $(wc -l <{cluster.dir}/checks) -gt 4 ] || {{ echo >>{cluster.dir}/checks; exit 1; }}"
@@ -792,6 +798,8 @@ def test_notes():
         assert "rebind-domain-ok" in notes().get("resolver", ""), "a router that drops private addresses"
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_two():
     """A cluster of two, and what keeps a third node out."""
     with Cluster() as cluster, socket.create_server(("127.0.0.1", 0)) as silent:
@@ -829,6 +837,8 @@ def test_two():
         assert "\nname: a-2\n" in wrong.file.read_text(), fix
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_without_a_control_plane():
     with Cluster() as cluster:
         ports = free_ports(2)
@@ -861,38 +871,3 @@ def test_without_a_node():
     done = hivemind("doctor", "-c", "/nowhere.yaml")
     assert done.returncode == 1 and "/nowhere.yaml" in done.stdout, done
     assert "hivemind run" not in done.stdout, "a node cannot start without its configuration"
-
-
-def test_api_token_file_with_wrong_mode():
-    with Cluster() as cluster:
-        tokens = cluster.dir / "tokens"
-        tokens.write_text("admin-0123456789abcdef admin\n")
-        tokens.chmod(0o644)
-        node = cluster.add("n1", free_ports(1)[0], "host, http", f"http: {{tokens: {tokens}}}\n")
-        found = json.loads(hivemind("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
-        assert found[0]["check"] == "configuration" and found[0]["fix"].strip() == f"chmod 0600 {tokens}", found
-
-
-def test_empty_key():
-    """After the printed fix for an empty or plain key file, the only node of a cluster starts."""
-    def find(node):
-        found = json.loads(hivemind("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
-        return next((finding for finding in found if finding["check"] == "key-file"), None)
-
-    for text, has_root_key_setting in ("", False), (hivemind("keygen").stdout, True):
-        with Cluster() as cluster:
-            node = cluster.add("alone", free_ports(1)[0], "control", "user: root\ncontrol: {bootstrap: true}\n",
-                               admitted=has_root_key_setting)
-            cluster.key.write_text(text)
-            found = find(node)
-            assert found and "copy the key file" in found["what"], found
-            subprocess.run(["sh", "-ec", found["fix"]], check=True,
-                           env={**ENVIRONMENT, "PATH": f"{BUILD}/bin:{os.environ['PATH']}"})
-            assert not find(node), find(node)
-            until("the node is ready", node.start().is_healthy)
-
-
-if __name__ == "__main__":
-    from cluster import main
-    places.enter(processes=True)
-    main()

@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 import textwrap
 
-from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, main, until
+from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, until
 from paths import ROOT
 
 SHELLS = {
@@ -222,7 +222,3 @@ def test_completion():
                 shell.type("hivemind check-config /etc/host\t", "/etc/host")
                 shell.type(f"hivemind check-config {ROOT}/READ\t", "README.md")
                 shell.type(f"hivemind run --config={ROOT}/READ\t", "README.md")
-
-
-if __name__ == "__main__":
-    main()

@@ -5,10 +5,13 @@ import pathlib
 import subprocess
 import tempfile
 
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
-from rights import needs, skip
+import pytest
+
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from test_http import ADMIN, Api, start_node, start_with_tokens
 from test_sites import INTRA, VISITOR, Proxy, start_application
+
+pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 NGINX, MODULE = pathlib.Path("/usr/sbin/nginx"), BUILD / "nginx" / "ngx_hivemind.so"
 TAG_ERROR = "'only=' was renamed to 'allow='"
@@ -16,7 +19,7 @@ TAG_ERROR = "'only=' was renamed to 'allow='"
 
 def need_nginx():
     if not NGINX.exists() or not MODULE.exists():
-        skip("nginx or its module is missing")
+        pytest.skip("nginx or its module is missing")
 
 
 def test_old_commands_and_options():
@@ -89,9 +92,9 @@ def test_old_nginx_variables():
             assert done.returncode == 1 and f"renamed to '$hivemind_{new}'" in done.stderr, done
 
 
+@pytest.mark.needs("root")
 def test_saved_announcement_with_the_old_tag_stays_closed():
     need_nginx()
-    needs("root")
     with Cluster() as cluster:
         node, _ = start_node(cluster)
         site = "wiki", start_application("wiki"), "--vhost", INTRA
@@ -127,8 +130,8 @@ def test_aliases():
     assert hivemind("complete", "hivemind register web 80 --allow").stdout.startswith("--allow-from=")
 
 
+@pytest.mark.needs("mounts")
 def test_backup_and_restore():
-    needs("mounts")
     with Cluster() as cluster:
         here = cluster.dir
         for path in "bin", "var", "srv/packages", "run/hivemind", "etc/hivemind", "overlay", "copies":
@@ -160,7 +163,3 @@ def test_backup_and_restore():
         done = run("restore", copy, "--key", cluster.key, "--name", "a", "--address", "127.0.0.1", "--dry-run")
         assert done.returncode == 0 and "saved.test" in done.stdout, done
         assert run("restore").returncode == 2
-
-
-if __name__ == "__main__":
-    main()

@@ -10,8 +10,11 @@ import signal
 import subprocess
 import tempfile
 
+import pytest
+
 from cluster import BUILD, DEADLINE_S, ENVIRONMENT, free_ports, until
-from rights import needs
+
+pytestmark = pytest.mark.needs("root")
 
 STRANGER, OTHER = 65534, 65533
 
@@ -159,9 +162,3 @@ def test_dev():
                 dev.send_signal(signal.SIGINT)
                 assert dev.wait(DEADLINE_S) == 0, dev.stdout.read()
                 assert not socket.exists(), socket
-
-
-if __name__ == "__main__":
-    from cluster import main
-    needs("root")
-    main()

@@ -8,9 +8,12 @@ import subprocess
 import tempfile
 import urllib.parse
 
-from cluster import BUILD, main
+import pytest
+
+from cluster import BUILD
 from paths import ROOT
-from rights import needs
+
+pytestmark = pytest.mark.plain
 
 
 class Page(html.parser.HTMLParser):
@@ -45,8 +48,8 @@ def find_broken_links(site):
     return sorted(broken)
 
 
+@pytest.mark.needs("mkdocs")
 def test_links_and_anchors():
-    needs("mkdocs")
     with tempfile.TemporaryDirectory() as directory:
         site = pathlib.Path(directory)
         environment = dict(os.environ, HIVEMIND_MANUAL=str(BUILD.resolve() / "docs/help"))
@@ -68,7 +71,3 @@ def test_navigation_lists_every_page():
     listed = re.findall(r": (\S+\.md)$", (ROOT / "mkdocs.yml").read_text(), re.MULTILINE)
     pages = [str(path.relative_to(ROOT / "docs")) for path in (ROOT / "docs").rglob("*.md")]
     assert sorted(listed) == sorted(pages), set(listed) ^ set(pages)
-
-
-if __name__ == "__main__":
-    main()

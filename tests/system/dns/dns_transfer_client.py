@@ -2,8 +2,6 @@
 
 import subprocess
 
-from dnsquery import ask
-
 ZONE = "corp.internal"
 
 

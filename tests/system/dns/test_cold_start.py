@@ -113,8 +113,3 @@ def test_a_copy_that_does_not_count():
             if file.name != "state":
                 shutil.rmtree(file) if file.is_dir() else file.unlink()
         starts(sound, 0, "belongs to a different cluster")
-
-
-if __name__ == "__main__":
-    from cluster import main
-    main()

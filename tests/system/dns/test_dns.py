@@ -501,8 +501,3 @@ def test_query_reports_why():
         servers.nodes[1].kill()
         until("nobody answers for its zone any more", lambda: "no DNS server serves zone lab.internal" in
               servers.control.ask("doctor").stdout)
-
-
-if __name__ == "__main__":
-    from cluster import main
-    main()

@@ -9,10 +9,12 @@ import shutil
 import subprocess
 import tempfile
 
-import places
-from cluster import Cluster, main, until
-from rights import needs
+import pytest
+
+from cluster import Cluster, until
 from test_forward import PATH, Forwarder
+
+pytestmark = [pytest.mark.namespaces("net"), pytest.mark.needs("unbound")]
 
 HERE, THERE, OTHERS = "127.0.0.1", "127.0.0.2", "127.0.0.3"  # unbound follows referrals to port 53 alone
 PARENTS = {"open.test": "", "safe.test": ", dnssec: {}"}
@@ -113,9 +115,3 @@ def test_cuts():
                 check_cut(parent, child, [line.split() for line in text.splitlines()], how)
             _, text = until("unbound finds it", lambda n=name: (found := dig("127.0.0.9", f"www.{n}"))[0].get("ANSWER") and found)
             assert ("ad" in re.search("flags: (.*?);", text)[1].split()) == bool(PARENTS[parent]), text
-
-
-if __name__ == "__main__":
-    needs("unbound")
-    places.enter()
-    main()

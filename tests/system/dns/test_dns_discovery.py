@@ -13,8 +13,9 @@ import sys
 import threading
 import urllib.request
 
-from cluster import Cluster, free_ports, main, until
-from rights import needs
+import pytest
+
+from cluster import Cluster, free_ports, until
 from test_forward import PATH, stanza
 from test_lite import Lite
 
@@ -64,8 +65,8 @@ def running(command, log):
         process.wait()
 
 
+@pytest.mark.needs("haproxy")
 def test_haproxy():
-    needs("haproxy")
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         port, front = free_ports(2)
         service = Service(cluster, stack, f"127.0.0.1:{port}")
@@ -112,8 +113,8 @@ class PortHandler(http.server.BaseHTTPRequestHandler):
         pass
 
 
+@pytest.mark.needs("caddy")
 def test_caddy():
-    needs("caddy")
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         port, front = free_ports(2)
         servers = [http.server.ThreadingHTTPServer(("127.0.0.1", 0), PortHandler) for _ in range(5)]
@@ -139,8 +140,8 @@ def test_caddy():
                 until(f"it asks {count}", lambda w=wanted: answers() == w, 30)
 
 
+@pytest.mark.needs("prometheus", "mounts")
 def test_prometheus():
-    needs("prometheus", "mounts")
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         server = f"127.53.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"  # resolv.conf has no ports: an address of this run
         service = Service(cluster, stack, f"{server}:53")
@@ -162,7 +163,3 @@ def test_prometheus():
             for count in (20, 300, 100):
                 wanted = service.resize(count)
                 until(f"it knows {count}", lambda w=wanted: ports() == w, 60)
-
-
-if __name__ == "__main__":
-    main()

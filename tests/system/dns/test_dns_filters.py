@@ -5,7 +5,7 @@ import re
 import signal
 import socket
 
-from cluster import Cluster, free_ports, hivemind, main, until
+from cluster import Cluster, free_ports, hivemind, until
 from dnsquery import A, NOERROR, ask
 from paths import ROOT
 
@@ -85,7 +85,3 @@ def test_document():
     document = (ROOT / "docs/reference/dns.md").read_text()
     sections = re.findall(r"^### .*: `(\w+)`$", document, re.M)
     assert len(filters) == 9 and sections == filters, (sections, filters)
-
-
-if __name__ == "__main__":
-    main()

@@ -7,9 +7,10 @@ import socket
 import struct
 import tempfile
 
-from cluster import Cluster, free_ports, main, until
+import pytest
+
+from cluster import Cluster, free_ports, until
 from dnsquery import A, NOERROR, OPT, SOA, ask, query, send
-from rights import needs
 from test_dns_filters import flood
 from test_dns_records import ZONE, Knot, Nsd, add, dig, start
 
@@ -93,9 +94,9 @@ def outline(reply):
     return flags & 15, "aa" * (flags >> 10 & 1) + "tc" * (flags >> 9 & 1), answers > 0
 
 
+@pytest.mark.needs("nsd", "knotd")
 def test_compared_with_other_servers():
     """Each message has the answer that NSD gives, or Knot."""
-    needs("nsd", "knotd")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as directory:
         nodes, servers = start(cluster)
         add(nodes[0], "mail 300 A 10.0.0.25")
@@ -189,7 +190,3 @@ def test_many_records_at_one_name():
             assert done.returncode == 0, done
         until("all are answered", lambda: len(dig(server[1], "many", "A", "+tcp")[2][0]) == 4000)
         assert dig(server[1], "many", "A")[1] == {"aa", "tc"}
-
-
-if __name__ == "__main__":
-    main()

@@ -3,11 +3,15 @@ would otherwise mark it as failed."""
 
 import signal
 
-import cluster as system
+import pytest
+
 from cluster import Cluster, free_ports, until
+from dns_transfer_client import transferred
 from dnsquery import A, NOERROR, ask
 from test_hostile import resident_kib
-from dns_transfer_client import transferred
+
+# Measures how long the node's thread computes.
+pytestmark = [pytest.mark.plain, pytest.mark.exclusive]
 
 NS, DNSKEY = 2, 48
 ZONE = "corp.example"
@@ -108,7 +112,3 @@ def test_reloads():
         before = reload(10)
         after = reload(40)
         assert after < before + 4096, (before, after)  # the configuration takes 0.4 MiB
-
-
-if __name__ == "__main__":
-    system.main()

@@ -8,10 +8,11 @@ import signal
 import subprocess
 import tempfile
 
+import pytest
+
 import cluster as system
 from cluster import Cluster, free_ports, until
 from dnsquery import A, AAAA, NOERROR, NXDOMAIN, ask, serial
-from rights import needs
 from test_forward import PATH
 
 ZONE = "corp.internal"
@@ -225,9 +226,9 @@ def add(node, record):
     return done
 
 
+@pytest.mark.needs("nsd", "knotd")
 def test_as_others_answer():
     """Every difference from NSD and Knot is mended or explained, by UDP with EDNS and without, and by TCP."""
-    needs("nsd", "knotd")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as folder:
         nodes, servers = start(cluster)
         records = RECORDS.strip().splitlines()
@@ -471,7 +472,3 @@ def test_delegations_yield():
         assert node.ask("withdraw", "api").returncode == 0 and node.ask("withdraw", "web").returncode == 0
         for name in ("api", "x.shop", "a.b"):
             until("it is delegated again", lambda n=name: is_referred(n))
-
-
-if __name__ == "__main__":
-    system.main()

@@ -11,10 +11,12 @@ import subprocess
 import sys
 import tempfile
 
+import pytest
+
 import cluster as system
 from dnsquery import A, NOERROR, NXDOMAIN, SRV, ask
 from paths import ROOT
-from rights import PATH, SKIPPED
+from requirements import PATH
 
 GUIDES = ROOT / "docs" / "how-to"
 ADDRESS, ZONE = "10.0.0.11", "corp.internal"  # of the examples in the guides
@@ -150,30 +152,17 @@ dns:
     return node
 
 
-def main():
-    start = {"unbound": unbound, "dnsmasq": dnsmasq, "named": named}
-    tested = 0
+@pytest.mark.parametrize("start_forwarder", [unbound, dnsmasq, named])
+def test_forwarder(start_forwarder):
     with system.Cluster() as cluster:
-        port, dns, web, late, *ports = system.free_ports(4 + len(start))
+        port, dns, web, late, forwarder_port = system.free_ports(5)
         node = start_node(cluster, port, f"127.0.0.1:{dns}", "demo.test", web)
-        for (name, start_one), port in zip(start.items(), ports):
-            directory = pathlib.Path(tempfile.mkdtemp(dir=cluster.dir))
-            forwarder = start_one(("127.0.0.1", dns), port, directory)
-            if not forwarder:
-                print(f"skipped {name}: not installed, or it cannot run here", flush=True)
-                continue
-            try:
-                check(forwarder, "demo.test", node, (web, late))
-            except BaseException:
-                print(f"---- {name}\n{forwarder.log.read_text()[-4000:]}", file=sys.stderr)
-                raise
-            finally:
-                forwarder.stop()
-            print(f"ok   {name}", flush=True)
-            tested += 1
+        forwarder = start_forwarder(("127.0.0.1", dns), forwarder_port, pathlib.Path(tempfile.mkdtemp(dir=cluster.dir)))
+        if not forwarder:
+            pytest.skip("the resolver is not installed, or cannot run here")
+        try:
+            check(forwarder, "demo.test", node, (web, late))
+        finally:
+            print(forwarder.log.read_text()[-4000:], file=sys.stderr)
+            forwarder.stop()
         assert node.stop() == 0
-    return 0 if tested else SKIPPED
-
-
-if __name__ == "__main__":
-    sys.exit(main())

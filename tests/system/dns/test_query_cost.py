@@ -8,9 +8,11 @@ import re
 import subprocess
 import tempfile
 
-from cluster import main
+import pytest
+
 from paths import ROOT
-from rights import needs, skip
+
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.needs("valgrind", "git")]
 
 BASELINE = "7cbde16f1a4a89d0c7ccb7b677d8ed5b6490b038"  # release 1.0.0
 PROGRAM = "tests/bench/dns_hotpath"
@@ -50,15 +52,10 @@ def compare_programs(baseline, current):
 
 
 def test_instructions_per_query():
-    needs("valgrind", "git")
     archive = subprocess.run(["git", "archive", "--prefix=source/", BASELINE], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode != 0:
-        skip("the git history does not contain release 1.0.0")
+        pytest.skip("the git history does not contain release 1.0.0")
     with tempfile.TemporaryDirectory() as name:
         directory = pathlib.Path(name)
         subprocess.run(["tar", "-x"], input=archive.stdout, cwd=directory, check=True)
         compare_programs(build_benchmark(directory / "source", directory / "baseline"), build_benchmark(ROOT, directory / "current"))
-
-
-if __name__ == "__main__":
-    main()

@@ -1,5 +1,5 @@
 """systemd-resolved forwards a zone in a separate network namespace, with exactly the address, zone and port 53 of
-docs/how-to/forward-a-zone.md. Usage: test_resolved.py [UNPACKED], where UNPACKED has the Debian packages that
+docs/how-to/forward-a-zone.md. The folder debian/ of the build directory has the Debian packages that
 `./build.sh test` unpacked. Installing them would replace /etc/resolv.conf. The daemon runs in a separate root
 directory without mounts, so the test also works in a chroot. It is skipped without the daemon, root privileges,
 network namespaces or veth pairs."""
@@ -12,14 +12,16 @@ import shutil
 import subprocess
 import sys
 
+import pytest
+
 import cluster as system
-from rights import needs, skip
 from test_forward import ADDRESS, PATH, ZONE, Forwarder, check, stanza, start_node
+
+pytestmark = pytest.mark.namespaces("net")
 
 DAEMON = "lib/systemd/systemd-resolved"
 LIBRARIES = "usr/lib/*/systemd"
 STUB = ("127.0.0.53", 53)
-INSIDE = "HIVEMIND_TEST_INSIDE"
 UID = 64999
 
 
@@ -30,10 +32,10 @@ def run(*command):
 
 def find_daemon():
     """The root below which the daemon and its libraries lie."""
-    for root in (*sys.argv[1:2], "/"):
+    for root in system.BUILD / "debian", "/":
         if (pathlib.Path(root).resolve() / DAEMON).exists():
             return pathlib.Path(root).resolve()
-    skip(f"no {DAEMON}, neither unpacked by `./build.sh test` nor installed")
+    pytest.skip(f"no {DAEMON}, neither unpacked by `./build.sh test` nor installed")
 
 
 def make_root(source, root):
@@ -46,7 +48,7 @@ def make_root(source, root):
     found = subprocess.run(["ldd", source / DAEMON], env={"LD_LIBRARY_PATH": ":".join(private)},
                            capture_output=True, text=True, check=True).stdout
     if missing := re.findall(r"(\S+) => not found", found):
-        skip(f"libraries are missing: {' '.join(missing)}")
+        pytest.skip(f"libraries are missing: {' '.join(missing)}")
     for name in re.findall(r"(/\S+) \(0x", found):
         if not any(name.startswith(d) for d in private):
             (root / name[1:]).parent.mkdir(parents=True, exist_ok=True)
@@ -74,12 +76,8 @@ def make_network():
         assert done.returncode == 0, (command, done.stderr)
 
 
-def main():
+def test_systemd_resolved():
     source = find_daemon()
-    if INSIDE not in os.environ:
-        needs("networks")
-        os.environ[INSIDE] = "yes"
-        os.execvp("unshare", ["unshare", "-n", sys.executable, *sys.argv])
     make_network()
     with system.Cluster() as cluster:
         root = cluster.dir / "root"
@@ -99,8 +97,3 @@ def main():
             with contextlib.suppress(ProcessLookupError):
                 forwarder.stop()
         assert node.stop() == 0
-    print("ok   systemd-resolved", flush=True)
-
-
-if __name__ == "__main__":
-    main()

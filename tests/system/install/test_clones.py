@@ -3,10 +3,20 @@
 import contextlib
 import subprocess
 
+import pytest
+
 import machine
-from cluster import main, until
+from cluster import until
 from installed import install
 from test_join import read
+
+pytestmark = [
+    pytest.mark.full,
+    pytest.mark.plain,
+    pytest.mark.exclusive,
+    pytest.mark.machines,
+    pytest.mark.needs("nginx_module"),
+]
 
 
 def test_clone_of_an_offline_member():
@@ -77,8 +87,3 @@ def test_the_copy_of_a_machine_with_nginx(by_hand=False):
             copy.run(f"echo {first.run('hivemind token create').stdout.strip()} | {proposed}")
             members = first.run("hivemind members --all").stdout
             assert all(f"\n{name} " in members for name in ("m3", "m3-nginx", "m3-2", "m3-2-nginx")), members
-
-
-if __name__ == "__main__":
-    machine.enter()
-    main()

@@ -4,9 +4,13 @@ faults in the unit, the resolver and the users."""
 import contextlib
 import json
 
+import pytest
+
 import machine
-from cluster import main, until
+from cluster import until
 from installed import install
+
+pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 
 def doctor(host):
@@ -101,8 +105,3 @@ def test_units():
         for command, check in FAULTS.items():
             treat(host, command, check)
         assert "healthy" in host.run("hivemind status").stdout
-
-
-if __name__ == "__main__":
-    machine.enter()
-    main()

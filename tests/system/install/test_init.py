@@ -1,8 +1,7 @@
 """Tests that `hivemind init` brings up DNS and nginx on a minimal Debian with systemd, including when it is repeated
 or interrupted, after a reboot, and alongside other DNS servers.
 
-    test_init.py [TEST..]    the tests
-    test_init.py picture     regenerates the README's terminal picture, docs/first-minute.svg
+`tests/python.sh tests/system/install/test_init.py picture` regenerates the README's terminal picture, docs/first-minute.svg
 """
 
 import contextlib
@@ -11,15 +10,18 @@ import http.client
 import re
 import socket
 import subprocess
-import sys
 import time
+
+import pytest
 
 import machine
 import terminal
-from cluster import main, until
+from cluster import until
 from dnsquery import A, NOERROR, ask
 from installed import install
 from paths import ROOT
+
+pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 ADDRESS = "10.9.0.1"
 SITE = "web.home.arpa"
@@ -183,6 +185,8 @@ def test_wrong_options():
         assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), "it would start with the machine"
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_odd_names():
     """A word that YAML reads as nothing, and the longest name, to which that of nginx adds."""
     name = "a" * 63
@@ -193,6 +197,8 @@ def test_odd_names():
         check_second_run(one)
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_interrupted():
     """Killed at any moment, it is finished by the next run; there is one cluster then."""
     with machine.Machine("one", ADDRESS) as one:
@@ -230,6 +236,8 @@ def test_missing_key():
         check_second_run(one)
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_without_the_key():
     """The steps of docs/how-to/backup-and-restore.md, where nobody has it any more."""
     with machine.Machine("one", ADDRESS) as one:
@@ -249,6 +257,8 @@ def test_without_the_key():
         one.run("test -e /var/lib/hivemind.old/earlier/dns-keys")  # no backup has it
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_files_of_the_operator():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -277,6 +287,8 @@ def find_nginx_processes(host, title):
     return {int(path.split("/")[2]) for path in paths}
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_changed_by_hand():
     """What runs with older files than those that are here is started again."""
     with machine.Machine("one", ADDRESS) as one:
@@ -311,6 +323,8 @@ def test_changed_by_hand():
         check_second_run(one)
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_a_lost_cluster_returns():
     """The steps of docs/how-to/backup-and-restore.md: the first machine is a new one, another control node has its files, and a host lives."""
     with contextlib.ExitStack() as stack:
@@ -431,6 +445,8 @@ def test_a_lost_cluster_returns():
         assert timers == ["enabled\n", "disabled\n"], "a backup without its rows would take the place of the one with them"
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_interrupted_role():
     """A full disk takes no role away, and what was cut off before systemd read the unit's rights is finished."""
     with machine.Machine("one", ADDRESS) as one:
@@ -448,6 +464,8 @@ def test_interrupted_role():
         assert "cap_net_admin" not in one.run("systemctl show -p AmbientCapabilities hivemind").stdout
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_purge():
     """nginx has its module still, and starts again without the key."""
     with machine.Machine("one", ADDRESS) as one:
@@ -459,6 +477,8 @@ def test_purge():
         assert "Welcome to nginx" in fetch(ADDRESS)[1]
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_address_of_another_server():
     """As hosting panels write it: nginx takes requests there from these servers alone."""
     with machine.Machine("one", ADDRESS) as one:
@@ -471,6 +491,8 @@ def test_address_of_another_server():
         until("sites answer there", lambda: fetch(SITE)[0] == 404)
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_tls_of_ones_own():
     """The operator has configured TLS manually: in a separate server block, or in the file that `init` wrote."""
     with machine.Machine("one", ADDRESS) as one:
@@ -494,6 +516,8 @@ def test_tls_of_ones_own():
         assert "port: 80\n" in one.read("/etc/hivemind/conf.d/nginx.yaml"), "DNS leaves an nginx at another port out"
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_port_80_taken():
     """By a server that keeps it: the way out that is printed works as it stands. The same server has the
     port of the page, for which DNS does not wait."""
@@ -522,6 +546,8 @@ def test_port_80_taken():
         until("the page is there", lambda: has_page(one))
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_with_systemd_resolved():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx", "systemd-resolved")
@@ -541,6 +567,8 @@ def test_with_systemd_resolved():
         assert "10.9.0.7" in one.run("getent hosts one.host.home.arpa").stdout
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_with_dnsmasq():
     """It has port 53 at every address, and keeps it: clients go on asking it."""
     with machine.Machine("one", ADDRESS) as one:
@@ -566,6 +594,8 @@ def test_with_dnsmasq():
         check_second_run(one)
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_with_a_resolver_on_loopback():
     """It keeps its address, whichever of the two is started first or again."""
     with machine.Machine("one", ADDRESS) as one:
@@ -578,6 +608,8 @@ def test_with_a_resolver_on_loopback():
             assert ask_loopback(one, "its.test") == "1.2.3.4\n", (done, one.journal("dnsmasq"))
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_a_domain_that_others_have():
     """A company's: whoever asks the resolver goes on finding its mail server."""
     with machine.Machine("one", ADDRESS) as one:
@@ -592,6 +624,8 @@ def test_a_domain_that_others_have():
         assert ask_loopback(one, "one.host.corp.example") == f"{ADDRESS}\n"
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_dnsmasq_comes_later():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
@@ -613,6 +647,8 @@ def test_dnsmasq_comes_later():
         assert "dns-zones" not in said, f"only the server that dnsmasq asks for other names is silent: {said}"
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_without_systemd():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
@@ -637,10 +673,7 @@ def test_without_systemd():
 
 if __name__ == "__main__":
     machine.enter()
-    if sys.argv[1:] == ["picture"]:
-        with machine.Machine("one", ADDRESS) as founder:
-            install(founder, "nginx")
-            founder.write("/etc/nginx/conf.d/app.conf", WEB)
-            PICTURE.write_text(show_first_minute(founder, founder.run("hivemind init").stdout), encoding="utf-8")
-    else:
-        main()
+    with machine.Machine("one", ADDRESS) as founder:
+        install(founder, "nginx")
+        founder.write("/etc/nginx/conf.d/app.conf", WEB)
+        PICTURE.write_text(show_first_minute(founder, founder.run("hivemind init").stdout), encoding="utf-8")

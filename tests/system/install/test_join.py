@@ -4,15 +4,18 @@ decides which machines become control nodes, and a second run changes nothing.""
 import contextlib
 import json
 import re
-import socket
 import subprocess
 import time
 
+import pytest
+
 import machine
-from cluster import main, until
+from cluster import until
 from dnsquery import A, NOERROR, ask
 from installed import install
 from test_init import WEB, fetch
+
+pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 
 def read(host, command):
@@ -27,6 +30,7 @@ def controls(host):
     return sorted(m["name"] for m in read(host, "members --all")["members"] if "control" in m["roles"])
 
 
+@pytest.mark.slow
 def test_four_machines():
     with contextlib.ExitStack() as stack:
         first, *others = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}"))
@@ -137,6 +141,8 @@ def test_four_machines():
         until("it is back", lambda: others[2].run("hivemind status", check=False).returncode == 0)
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_bootstrap_node_without_data():
     """It joins the others by what it says itself: its configuration names no member."""
     with contextlib.ExitStack() as stack:
@@ -210,6 +216,8 @@ def test_bootstrap_node_without_data():
         assert "nothing to change" in host.run("hivemind init").stdout
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_two_joins_at_once():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -219,6 +227,8 @@ def test_two_joins_at_once():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m2"]
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_moved():
     """`init` on the second machine by mistake: the way out that `join` prints, as it stands."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -306,6 +316,8 @@ def test_moved():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m1-nginx"]
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_renamed():
     """What gets in the way when a machine with nginx is to have another name."""
     with contextlib.ExitStack() as stack:
@@ -367,6 +379,8 @@ def test_renamed():
         assert fetch("web.home.arpa", second.address) == (200, "served web.home.arpa\n")
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_only_voter_renamed():
     """Of two machines the first alone votes, also for the unique names: the second gets both votes before the first stops."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -383,6 +397,8 @@ def test_only_voter_renamed():
         assert first.run("hivemind names check printer").stdout == "alice\n"
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_a_control_role_without_authorization_is_removed():
     """`role remove` undoes a `role add control` that nobody has allowed. A stopped node might be a voter, and keeps the role."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -397,6 +413,8 @@ def test_a_control_role_without_authorization_is_removed():
         until("m2 is healthy", lambda: second.run("hivemind status", check=False).stdout.startswith("healthy"))
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_restore_reports_cluster_problems():
     """The report after a restore names the same service as doctor does."""
     with machine.Machine("m1", "10.9.0.1") as host:
@@ -411,6 +429,8 @@ def test_restore_reports_cluster_problems():
         assert "service shop" in host.run("hivemind doctor", check=False).stdout
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_a_former_control_node_stops_its_backups():
     """The daily backup fails on a machine that is not a control node, so the timer ends with the role."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -445,130 +465,12 @@ def test_a_former_control_node_stops_its_backups():
         assert all(state == ["disabled", "inactive"] for state in states.values()), states
 
 
-def test_nginx_comes_later():
-    """On a machine whose roles were chosen, nginx becomes a member by the command that `join` prints."""
-    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
-        install(first)
-        install(second, "nginx")
-        first.run("hivemind init --zone corp.test")
-        first.run("sed -i 's/^    - name: corp.test/&\\n    - name: _msdcs.corp.test/' /etc/hivemind/hivemind.yaml; systemctl reload hivemind")
-        until("it has a zone that is no domain name", lambda: "_msdcs" in first.run("hivemind dns zones").stdout)
-        second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
-        said = second.run("hivemind join").stdout
-        assert "Install nginx" not in said and "NAME.corp.test" in said, said
-        command = re.search(r"reverse proxy: .*\n +(.*)", said)[1]
-        said = second.run(command, check=False, timeout=30).stderr  # its node may not let an nginx in
-        first.run(re.search("`(hivemind allow m2 nginx)`", said)[1])
-        assert "--vhost web.corp.test" in second.run(command).stdout
-        assert r"corp\.test" in second.run("nginx -T").stdout
-        assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
-        said = second.run("hivemind role remove host", check=False).stderr  # `join` has written that file
-        assert "role host is set in /etc/hivemind/hivemind.yaml:" in said, said
-
-        # nginx keeps its zones when no DNS server reports them.
-        first.run("systemctl stop hivemind")
-        for command in "hivemind join --dry-run", "systemctl stop hivemind; hivemind join --dry-run":
-            assert r"corp\.test" in second.run(command).stdout
-        # The node is asked once it runs.
-        first.run("systemctl start hivemind")
-        second.run("rm /etc/nginx/conf.d/hivemind.conf")
-        assert "NAME.corp.test" in second.run("hivemind join").stdout
-        assert r"corp\.test" in second.run("nginx -T").stdout
-
-
-def test_a_repeated_join_adds_no_nginx():
-    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
-        install(first)
-        install(second, "nginx")
-        first.run("hivemind init")
-        join = "hivemind join " + first.run("hivemind token create --roles control,dns,host").stdout
-        second.run(join)
-        assert "nothing to change" in second.run(join).stdout
-        second.write("/etc/hivemind/conf.d/nginx.yaml", "services: [{name: own, port: 80}]\n")
-        assert "nginx is not a cluster member" in second.run(f"{join.strip()} && rm /etc/hivemind/conf.d/nginx.yaml").stdout
-        # But it finishes what an earlier run has begun.
-        second.write("/etc/nginx/conf.d/bad.conf", "nonsense;")
-        assert "did not finish" in second.run("hivemind join --role nginx", check=False).stderr
-        assert "nginx are running" in second.run("rm /etc/nginx/conf.d/bad.conf; hivemind join").stdout
-        first.run("hivemind revoke m2-nginx")
-        until("nginx has a new key", lambda: second.run(join, check=False).returncode == 0
-              and "m2-nginx" in first.run("hivemind members --all").stdout, 60)
-        second.run("rm /etc/nginx/*/80-hivemind.conf /etc/nginx/conf.d/hivemind.conf /etc/hivemind/*.d/nginx.yaml; "
-                   "systemctl restart nginx hivemind")
-        assert "nothing to change" in second.run(join).stdout
-
-
-def test_no_vip_for_an_nginx_that_waits():
-    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
-        install(first, "nginx")
-        install(second, "nginx")
-        first.run("hivemind init --roles control,dns,host,nginx,vip; hivemind vip add 10.9.0.100 --service nginx-sites")
-        second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
-        first.run("hivemind allow m2 vip")
-        second.run("hivemind role add vip")
-        assert "hivemind allow m2 nginx" in second.run("hivemind init --roles nginx", check=False, timeout=30).stderr
-        until("it passes its check", lambda: re.search("m2 .*passing", first.run("hivemind services nginx-sites").stdout))
-        said = first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
-        assert "nginx on that host is not a cluster member" in said, said
-        first.run("hivemind allow m2 nginx")
-        until("it moves", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
-        # Its holder gives nginx up, and the other nginx cannot take it.
-        first.run("hivemind drain")
-        second.run("rm /etc/hivemind/conf.d/nginx.yaml; systemctl reload hivemind")
-        until("that is told", lambda: "does not announce service nginx-sites" in first.run("hivemind doctor", check=False).stdout)
-
-
-def test_the_vip_of_a_revoked_nginx():
-    """That nginx passes its check, but its routes grow old."""
-    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
-        def leads_to(address):
-            until(f"DNS gives {address}", lambda: [address] == [
-                socket.inet_ntoa(data) for _, _, data in (ask((first.address, 53), "shop.corp.test", A) or (0, []))[1]])
-
-        def wait_for_doctor(text):
-            until(f"doctor says: {text}", lambda: text in first.run("hivemind doctor", check=False).stdout)
-
-        install(first, "nginx")
-        install(second, "nginx")
-        first.run("hivemind init --zone corp.test; hivemind role add vip")
-        second.run("hivemind join --role host --role nginx " + first.run("hivemind token create").stdout)
-        first.run("hivemind allow m2 vip")
-        second.run("hivemind role add vip")
-        first.run("hivemind announce shop 80 --vhost shop.corp.test")
-        until("it is added", lambda: first.run("hivemind vip add 10.9.0.100 --sites", check=False).returncode == 0)
-        until("m2 has it", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
-        leads_to("10.9.0.100")
-        first.run("hivemind role remove vip; hivemind revoke m2-nginx")
-        leads_to("10.9.0.1")
-        wait_for_doctor("nginx on m2 is not a cluster member")
-        until("nginx has a new key", lambda: second.run(f"hivemind join {new_token(first)}", check=False).returncode == 0
-              and "m2-nginx" in first.run("hivemind members --all").stdout, 60)
-        leads_to("10.9.0.100")
-        first.run("hivemind role add vip; hivemind revoke m2-nginx")
-        until("m1 takes it", lambda: "10.9.0.100" in first.run("ip addr").stdout)
-        leads_to("10.9.0.100")
-        first.run("hivemind drain")
-        assert "nginx on that host is not a cluster member" in first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
-        first.run("hivemind undrain; rm /etc/hivemind/conf.d/roles.yaml; systemctl restart hivemind")
-        wait_for_doctor("nginx on m2 is not a cluster member")
-
-
-def test_revoked_nginx_without_a_trusted_list():
-    """`hivemind join` removes the list if nginx learns of its revocation while the command runs."""
-    with machine.Machine("m1", "10.9.0.1") as host:
-        install(host, "nginx")
-        host.run("hivemind init --zone corp.test; hivemind revoke m1-nginx")
-        host.run("systemctl stop nginx; rm /var/lib/nginx/hivemind/node/trusted; systemctl start nginx")
-        until("doctor proposes a token", lambda: "hivemind join -  #" in host.run("hivemind doctor", check=False).stdout)
-        host.run("hivemind join -", text=new_token(host) + "\n")
-        assert "m1-nginx" in host.run("hivemind members --all").stdout
-
-
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
     return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["voter"])
 
 
+@pytest.mark.slow
 def test_a_lost_control_node_is_replaced():
     """The next machine takes its place, so that another loss is borne; its return does no harm."""
     with contextlib.ExitStack() as stack:
@@ -675,6 +577,8 @@ def test_a_lost_control_node_is_replaced():
         assert "restarted the node" in third.run("hivemind role add store").stdout
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_life_of_keys():
     """One use of a token lets a machine in, also after a lost key, a revocation, and a restore without a key."""
     with contextlib.ExitStack() as stack:
@@ -740,6 +644,8 @@ def test_life_of_keys():
         until("it follows", lambda: read(third, "status")["details"]["epoch"] == read(second, "status")["details"]["epoch"], 60)
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_new_keys_under_a_chosen_name():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -769,6 +675,8 @@ def test_new_keys_under_a_chosen_name():
         join()
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_a_rebuilt_machine_waits_for_its_predecessor():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("web", "10.9.0.2") as old:
         install(first)
@@ -782,6 +690,8 @@ def test_a_rebuilt_machine_waits_for_its_predecessor():
             assert "Waiting up to" in said and "10.9.0.3" in first.run("hivemind members --all").stdout, said
 
 
+@pytest.mark.full
+@pytest.mark.exclusive
 def test_stopped_nodes():
     """One run is enough, and the machine keeps its name and roles: files do not show that it is a member."""
     with contextlib.ExitStack() as stack:
@@ -843,56 +753,3 @@ def test_stopped_nodes():
                       f"/etc/nginx/conf.d/hivemind.conf && {left}")
             proxy.run(f"hivemind join {new_token(first, '--roles nginx --uses 9')}")
             assert "Also revoked its token" in first.run("hivemind revoke m3-nginx").stdout
-
-
-def test_a_token_for_nginx_enrolls_the_name_of_nginx():
-    """Without --role, `join` must learn the token's roles before the token's only use binds a name."""
-    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:
-        install(first)
-        install(proxy, "nginx")
-        first.run("hivemind init")
-        proxy.run(f"hivemind join {new_token(first, '--roles nginx')}")
-        assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m2-nginx"]
-
-
-def test_nginx_alone():
-    """A proxy needs no daemon beside nginx."""
-    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:
-        install(first, "nginx")
-        install(proxy, "nginx")
-        first.write("/etc/nginx/conf.d/app.conf", WEB)
-        said = first.run("hivemind init").stdout
-        join = re.search(r"hivemind join hm1-\w+@10.9.0.1", said)[0] + " --role nginx"
-        # As `join` leaves them when it is cut off. A second cluster with this key would be in the way of the first.
-        proxy.write("/etc/hivemind-join.secret", "")
-        proxy.write("/etc/hivemind/cluster.key", first.read("/etc/hivemind/cluster.key"))
-        proxy.run("chmod 600 /etc/hivemind/cluster.key")
-        refused = "To finish joining"
-        assert refused in proxy.run("hivemind init", check=False).stderr
-        assert "nginx is running;" in proxy.run(join).stdout
-        said = proxy.run("hivemind init", check=False).stderr
-        assert refused in said and "`--role nginx`" in said, said
-        assert not (proxy.root / "etc/hivemind/hivemind.yaml").exists()
-        print(first.run("hivemind announce web 8080 --vhost web.home.arpa").stdout)
-        got = fetch("web.home.arpa", proxy.address)
-        assert got == (200, "served web.home.arpa\n"), got
-        assert "nothing to change" in proxy.run(join).stdout
-        proposed = re.search(r"hivemind doctor --socket \S+", proxy.run("systemctl enable hivemind; hivemind doctor", check=False).stdout)[0]
-        assert "no problems found" in proxy.run(proposed).stdout
-        key = "/var/lib/nginx/hivemind/node/node.key"
-        assert "node.key" not in first.run("hivemind doctor", check=False).stdout
-        assert f"{key} is missing" in first.run(f"rm {key}; hivemind doctor", check=False).stdout
-        before, move = proxy.read(key), f"hivemind join --role nginx --rename edge {first.run('hivemind token create').stdout}"
-        proxy.run(move)
-        assert proxy.read(key) != before
-        assert "nothing to change" in proxy.run(move).stdout
-        assert [m["name"] for m in read(first, "members --all")["members"] if m["name"][:2] != "m1"] == ["edge-nginx"]
-        assert fetch("web.home.arpa", proxy.address)[0] == 200
-        # Without its data it needs the keys of the control nodes again.
-        proxy.run("hivemind leave; systemctl stop nginx; rm -r /var/lib/nginx/hivemind/node")
-        assert "received the cluster key" in proxy.run(f"hivemind join --role nginx --name edge {first.run('hivemind token create').stdout}").stdout
-
-
-if __name__ == "__main__":
-    machine.enter()
-    main()

@@ -6,11 +6,21 @@ import json
 import re
 import subprocess
 
+import pytest
+
 import machine
-from cluster import main, until
+from cluster import until
 from installed import install
 from test_join import new_token, read
 from test_recipes import Recipe, fetch_by
+
+pytestmark = [
+    pytest.mark.full,
+    pytest.mark.plain,
+    pytest.mark.exclusive,
+    pytest.mark.machines,
+    pytest.mark.needs("nginx_module"),
+]
 
 DNSMASQ_FILE = "/etc/dnsmasq.d/hivemind.conf"
 RESOLVED_FILE = "/etc/systemd/resolved.conf.d/hivemind.conf"
@@ -203,8 +213,3 @@ def test_wireguard():
         check_exposed_backends(two)
         check_late_tunnel(two)
         await_answer("wiki", private)
-
-
-if __name__ == "__main__":
-    machine.enter()
-    main()

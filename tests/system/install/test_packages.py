@@ -15,12 +15,16 @@ import threading
 import time
 import urllib.request
 
+import pytest
+
 import machine
-from cluster import main, until
+from cluster import until
 from dnsquery import A, NOERROR, ask
 from paths import ROOT
-from rights import skip
 from test_recipes import Recipe, is_healthy, votes
+
+# Tests the packages that `./build.sh deb` has made.
+pytestmark = [pytest.mark.plain, pytest.mark.exclusive, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 DEBS = machine.BUILD / "deb"
 RATE = 500  # questions a second
@@ -103,6 +107,12 @@ def with_version(host, name):
     return f"/root/{name}-next.deb"
 
 
+@pytest.fixture(autouse=True)
+def require_packages():
+    if not DEBS.is_dir():
+        pytest.skip("no packages; `./build.sh deb` makes them")
+
+
 def test_development_package_depends_on_included_headers():
     """The package of every header that an installed header includes is a dependency of libhivemind-dev."""
     def output(*command):
@@ -115,6 +125,7 @@ def test_development_package_depends_on_included_headers():
     assert owners <= dependencies, owners - dependencies
 
 
+@pytest.mark.full
 def test_install_tutorial():
     with Recipe("install") as recipe, machine.Machine("one", "10.9.0.1") as one:
         for name in "hivemind", "libnginx-mod-http-hivemind":
@@ -277,6 +288,7 @@ def run(*command):
     subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
 
+@pytest.mark.full
 def test_new_release():
     """The recipes for packages and for a new release, on three machines that serve all the while."""
     with contextlib.ExitStack() as stack:
@@ -337,10 +349,3 @@ def test_tarball():
         bare.write("/root/other.so", "")
         said = bare.run("hivemind check-config --modules /root/other.yaml", check=False).stderr
         assert "this is the static hivemind, which has its modules in it and loads no others" in said, said
-
-
-if __name__ == "__main__":
-    if not DEBS.is_dir():
-        skip("no packages; `./build.sh deb` makes them")
-    machine.enter()
-    main()

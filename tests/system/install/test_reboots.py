@@ -4,12 +4,22 @@ nginx. A power loss is."""
 import contextlib
 import json
 
+import pytest
+
 import machine
 from browser import Browser
-from cluster import main, until
+from cluster import until
 from installed import install
 from test_join import new_token
 from test_recipes import WEB, is_healthy, votes
+
+pytestmark = [
+    pytest.mark.full,
+    pytest.mark.plain,
+    pytest.mark.exclusive,
+    pytest.mark.machines,
+    pytest.mark.needs("nginx_module"),
+]
 
 UI_PORT = 8081
 # The web UI listens on loopback, and the browser runs outside the machine.
@@ -104,8 +114,3 @@ def test_reboot_of_the_only_control_node():
         await_members(other, 2, voters=1)
         until("m2 reaches all nodes", lambda: other.run("hivemind members").stdout.count("alive ") == 4)
         assert not list_removals(control), list_removals(control)
-
-
-if __name__ == "__main__":
-    machine.enter()
-    main()

@@ -5,29 +5,37 @@ import contextlib
 import http.client
 import http.server
 import json
-import os
 import pathlib
 import re
 import shutil
 import socket
 import ssl
 import subprocess
-import sys
 import tarfile
 import tempfile
 import threading
 import time
 
+import pytest
+
 import acme
 import debian
 import dns_provider
 import machine
-from cluster import main, until
+from cluster import until
 from dnsquery import A, NOERROR, ask
 from installed import install
 from paths import ROOT
-from rights import needs, skip
 from test_alerts import Webhook
+
+pytestmark = [
+    pytest.mark.full,
+    pytest.mark.plain,
+    pytest.mark.exclusive,
+    pytest.mark.machines,
+    pytest.mark.downloads(function=lambda tests: fetch_all(tests)),
+    pytest.mark.needs("nginx_module"),
+]
 
 DOCS = ROOT / "docs"
 UNPACKED = machine.BUILD / "unpacked"
@@ -348,9 +356,9 @@ def fetch_certificate(host, site, trust):
     return None
 
 
+@pytest.mark.needs("pebble")
 def test_certbot_dns_provider():
     """certbot runs on a control node without nginx, and the domain is not a zone of the cluster."""
-    needs("pebble")
     site = "shop.example.org"
     with contextlib.ExitStack() as stack:
         recipe = stack.enter_context(Recipe("certbot-dns-provider"))
@@ -611,13 +619,3 @@ def test_cluster_key():
         three.write("/etc/hivemind/cluster.key", old)
         three.run("systemctl restart --no-block hivemind")
         until("it is out", lambda: " m3 " not in one.run("hivemind members --all").stdout)
-
-
-if __name__ == "__main__":
-    if not os.environ.get(machine.INSIDE):
-        try:
-            fetch_all(sys.argv[1:] or list(NEEDED))
-        except subprocess.CalledProcessError as error:
-            skip(f"packages cannot be downloaded: {error.stderr.decode()}")
-    machine.enter()
-    main()

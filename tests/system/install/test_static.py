@@ -3,12 +3,19 @@
 import re
 import signal
 
+import pytest
+
 import cluster as system
 from cluster import until
 from dnsquery import A, ask, serial, serial_after_start
 from test_http import Api, start_node
 
-system.HIVEMIND = system.BUILD / "modules" / "static" / "hivemind-static"
+pytestmark = [pytest.mark.plain, pytest.mark.needs("static_program")]
+
+
+@pytest.fixture(autouse=True)
+def static_program(monkeypatch):
+    monkeypatch.setattr(system, "HIVEMIND", system.BUILD / "modules" / "static" / "hivemind-static")
 
 
 def test_roles():
@@ -90,7 +97,3 @@ dns:
 
     listed = re.findall(r"^  ([a-z]+(?: [a-z]+)?) ", system.hivemind("dns", "--help").stdout, re.M)
     assert commands_run == set(listed), commands_run ^ set(listed)
-
-
-if __name__ == "__main__":
-    system.main()

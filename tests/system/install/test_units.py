@@ -8,9 +8,13 @@ import socket
 import struct
 import subprocess
 
+import pytest
+
 import machine
-from cluster import main, until
+from cluster import until
 from installed import install
+
+pytestmark = [pytest.mark.plain, pytest.mark.machines, pytest.mark.needs("nginx_module")]
 
 FILE = "/etc/hivemind/hivemind.yaml"
 FOUNDER = "key_file: /etc/hivemind/cluster.key\nroles: [control, host]\ncontrol: {bootstrap: true, root_key: /etc/hivemind/root.key}\n"
@@ -199,8 +203,3 @@ def test_reload():
                 f"sed 's/^roles: .*/roles: [control, host, http]/' {other} >{FILE}; echo 'http: {{tokens: /etc/hivemind/tokens}}' >>{FILE}")
         done = web.run(f"hivemind check-config {FILE}", check=False)
         assert done.returncode == 2 and "cannot read /etc/hivemind/tokens: chown hivemind " in done.stderr, done
-
-
-if __name__ == "__main__":
-    machine.enter()
-    main()

@@ -8,8 +8,13 @@ import subprocess
 import tempfile
 import threading
 
-from cluster import BUILD, free_ports, main, until
+import pytest
+
+from cluster import BUILD, free_ports, until
 from paths import ROOT
+
+# Tests the library as it is installed.
+pytestmark = pytest.mark.plain
 
 
 def run(*command, **more):
@@ -302,7 +307,3 @@ def test_a_directory_is_used_once():
         node.stop()
         assert "data" in fails("b", stage.key, stage.dir / "data", f"b={other}")
         assert "keygen" in fails("b", stage.dir / "none", stage.dir / "b", f"b={other}")
-
-
-if __name__ == "__main__":
-    main()

@@ -9,20 +9,21 @@ import os
 import random
 import re
 import signal
-import sys
 import time
 
-import places
+import pytest
+
+import namespaces
 import power
-from cluster import Cluster, free_ports, until
+from cluster import BUILD, Cluster, free_ports, until
 from dnsquery import A, NOERROR, NXDOMAIN, ask
 from history import Append, check
-from rights import why_not
+from requirements import unavailable_reason
 from writers import Claimants, Workload, entries_of, log
 
 SECONDS = float(os.environ.get("HIVEMIND_FAULTS_SECONDS", "20"))
 SEED = int(os.environ.get("HIVEMIND_FAULTS_SEED", "0")) or random.SystemRandom().randrange(1, 10**6)
-LIBRARY = os.environ.get("HIVEMIND_POWER")
+LIBRARY = str(BUILD / "tests/system/log/power.so")
 NAME = "audit"
 NODES = 3
 # A disk must be full only during a fault. A long run needs 80 MiB for the journal before compaction, 16 MiB for the
@@ -43,7 +44,7 @@ class Field:
         self.net = None
         self.disks = []
         if not barred:
-            self.net = places.Net(NODES)
+            self.net = namespaces.Net(NODES)
             stack.callback(self.net.close)
         ports = free_ports(NODES) if barred else [9610] * NODES
         hosts = [place.address for place in self.net.places] if self.net else ["127.0.0.1"] * NODES
@@ -52,7 +53,7 @@ class Field:
         for i in range(NODES):
             root = self.cluster.dir / f"disk{i}"
             if self.net:
-                self.disks.append(places.Disk(root, DISK_MIB))
+                self.disks.append(namespaces.Disk(root, DISK_MIB))
                 stack.callback(self.disks[i].close)
             else:
                 root.mkdir()
@@ -226,16 +227,10 @@ def rounds(field, work, rng, faults, seconds):
     return number
 
 
-def enter():
-    """Why there are no partitions and no full disks, or None."""
-    barred = why_not("networks")
-    if not barred:
-        places.enter()
-    return barred
-
-
-def test_rounds():
-    barred = enter()
+@pytest.mark.namespaces("net", optional=True)
+@pytest.mark.parametrize("seconds", [SECONDS, pytest.param(1200, marks=[pytest.mark.full, pytest.mark.exclusive])], ids=["short", "long"])
+def test_rounds(seconds):
+    barred = unavailable_reason("networks")
     rng = random.Random(SEED)
     if barred:
         print(f"no partitions and no full disks: namespaces are not permitted here ({barred})")
@@ -244,15 +239,16 @@ def test_rounds():
         field.begin()
         work = Workload(NAME, field.nodes, SEED)
         stack.callback(work.close)
-        number = rounds(field, work, rng, ANYWHERE + ([] if barred else IN_PLACES), SECONDS)
+        number = rounds(field, work, rng, ANYWHERE + ([] if barred else IN_PLACES), seconds)
         done = sum(isinstance(op, Append) and op.end is not None for op in work.history)
         print(f"seed {SEED}: {number} rounds, {done} appends acknowledged, "
               f"{len(work.history) - done} other operations")
         assert done > number, "hardly anything was appended"
 
 
+@pytest.mark.namespaces("net", optional=True)
 def test_names():
-    barred = enter()
+    barred = unavailable_reason("networks")
     rng = random.Random(SEED)
     with contextlib.ExitStack() as stack:
         field = Field(stack, barred, "control, names")
@@ -289,12 +285,12 @@ def fill_up(field, victims, work):
         assert "cannot reach a majority" not in node.ask("control status").stdout
 
 
+@pytest.mark.namespaces("net")
 def test_a_full_disk_and_a_crash():
     """What a restart would undo is no success, by any way to ask."""
-    places.enter()
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster())
-        disk = places.Disk(cluster.dir / "disk", 10)
+        disk = namespaces.Disk(cluster.dir / "disk", 10)
         stack.callback(disk.close)
         port, api = free_ports(2)
         tokens = cluster.dir / "tokens"
@@ -326,12 +322,12 @@ def test_a_full_disk_and_a_crash():
         assert "old" not in node.ask("services").stdout
 
 
+@pytest.mark.namespaces("net")
 def test_dns_follows_without_a_disk():
     """A control node whose cannot write journal answers with what the others commit, and counts for no quorum."""
-    places.enter()
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster())
-        disk = places.Disk(cluster.dir / "disk", DISK_MIB)
+        disk = namespaces.Disk(cluster.dir / "disk", DISK_MIB)
         stack.callback(disk.close)
         *ports, port, other = free_ports(7)
         join = f"join: ['127.0.0.1:{ports[0]}']\n"
@@ -375,8 +371,8 @@ def test_dns_follows_without_a_disk():
         until("all is there after a restart", lambda: code("new") == code("last") == NOERROR)
 
 
+@pytest.mark.namespaces("net")
 def test_full_disks():
-    places.enter()
     with contextlib.ExitStack() as stack:
         field = Field(stack, None)
         field.env = {node: {} for node in field.nodes}  # the disks fill up, not power.c's
@@ -403,8 +399,9 @@ def test_full_disks():
             assert 0 < said.count("cannot write journal") <= said.count("journal writable again"), node.name
 
 
+@pytest.mark.namespaces("net", optional=True)
 def test_a_build_without_fsync_is_caught():
-    barred = enter()
+    barred = unavailable_reason("networks")
     with contextlib.ExitStack() as stack:
         field = Field(stack, barred)
         field.begin()
@@ -425,10 +422,3 @@ def test_a_build_without_fsync_is_caught():
         wrong = check(work.history, field.copies(work.history))
         print(f"caught: {short(wrong)}")
         assert any("was acknowledged at" in sentence for sentence in wrong)
-
-
-if __name__ == "__main__":
-    from cluster import main
-    if not LIBRARY:
-        sys.exit("HIVEMIND_POWER names no library")
-    main()

@@ -2,7 +2,11 @@
 
 import random
 
+import pytest
+
 from history import Append, Claim, Read, check, check_names, step
+
+pytestmark = [pytest.mark.quick, pytest.mark.sanitized]
 
 AB = [(1, "a"), (2, "b")]
 
@@ -151,8 +155,3 @@ def test_names_random():
         assert holders, seed
         history += [Claim("check", "n", "", end, end + 1, "z")]
         assert check_names(history), seed
-
-
-if __name__ == "__main__":
-    from cluster import main
-    main()

@@ -283,8 +283,3 @@ def test_replica_placement():
         good(host, "remove", "moves", nodes[0].name)
         good(host, "remove", "moves", nodes[1].name)
         refused(host, 1, "last replica", "remove", "moves", nodes[2].name)
-
-
-if __name__ == "__main__":
-    from cluster import main
-    main()

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 
-import rights
+import requirements
 from nginx import CONFIG, Nginx, expect, free_ports, node_pid, until
 
 SERVERS = """
@@ -103,7 +103,7 @@ def kept(nginx):
     return pathlib.Path(nginx.values["state"], "certificates")
 
 
-def test_certificates(hivemind, nginx, cluster, ports):
+def check_certificates(hivemind, nginx, cluster, ports):
     """One command, and every nginx has the certificate at once; no other program gets its key."""
     authority = nginx.authority = Authority(nginx.dir / "authority")
     (nginx.dir / "second").mkdir()
@@ -182,10 +182,10 @@ def test_certificates(hivemind, nginx, cluster, ports):
     for one in both:
         until("the next start has it", lambda one=one: secret in kept(one).read_bytes())
         expect(kept(one).stat().st_mode & 0o777, 0o600)
-    if not rights.why_not("ptrace"):
+    if not requirements.unavailable_reason("ptrace"):
         for pid in nginx.processes("worker process"):
             expect(pathlib.Path(f"/proc/{pid}/mem").stat().st_uid, 0, "its memory is hidden from others of its user")
-    if not rights.why_not("mounts"):  # CAP_SYS_ADMIN
+    if not requirements.unavailable_reason("mounts"):  # CAP_SYS_ADMIN
         workers = map(str, nginx.processes("worker process"))
         subprocess.run([sys.executable, "-c", INTRUDER, str(nginx.masters[-1]), *workers], check=True)
 

@@ -13,12 +13,14 @@ import subprocess
 import sys
 import tempfile
 
-import cluster as system
+import pytest
+
 from cluster import BUILD, Cluster, free_ports, until
-from paths import ROOT
-from rights import skip
 from dns_key_cluster import ZONE
 from dns_update_cluster import Updated
+from paths import ROOT
+
+pytestmark = [pytest.mark.full, pytest.mark.plain]
 
 SCRIPT = ROOT / "ngx_hivemind/https/order_certificate.sh"
 RECIPE = ROOT / "docs/how-to/dns-challenge.md"
@@ -71,7 +73,7 @@ class Authority:
 def test_recipe():
     """A certificate for the zone and its wildcard, by each client; nothing is left in the zone."""
     if not unpack():
-        skip("the packages of its clients cannot be unpacked")
+        pytest.skip("the packages of its clients cannot be unpacked")
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         servers = Updated(cluster, 1)
         port = servers.ports["d1"]
@@ -147,7 +149,3 @@ def test_script():
         order.mkdir()
         subprocess.run(["/bin/sh", "-c", SCRIPT.read_text()], env={**env, "DIR": str(order)}, stdout=subprocess.DEVNULL, check=True)
         assert (order / "silence").exists() and "ID:KEY" not in (order / "asked").read_text()
-
-
-if __name__ == "__main__":
-    system.main()

@@ -5,10 +5,13 @@ import pathlib
 import subprocess
 import tempfile
 
-import rights
-from cluster import BUILD, Cluster, free_ports, main, until
+import pytest
+
+from cluster import BUILD, Cluster, free_ports, until
 from paths import ROOT
 from test_sites import Proxy, start_application
+
+pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 ADDON = ROOT / "ngx_hivemind"
 NGINX_SOURCE = pathlib.Path("/usr/share/nginx/src")
@@ -17,7 +20,7 @@ NGINX_STREAM = pathlib.Path("/usr/lib/nginx/modules/ngx_stream_module.so")
 
 def configure(tree, *options, build=BUILD):
     if not NGINX_SOURCE.is_dir() or not NGINX_STREAM.exists():
-        rights.skip("nginx-dev or libnginx-mod-stream is not installed")
+        pytest.skip("nginx-dev or libnginx-mod-stream is not installed")
     tree.mkdir()
     for name in "auto", "src", "configure":
         (tree / name).symlink_to(NGINX_SOURCE / name)
@@ -53,7 +56,3 @@ def test_missing_build():
     with tempfile.TemporaryDirectory() as directory:
         configured = configure(pathlib.Path(directory, "nginx-source"), build=directory)
         assert configured.returncode == 1 and "build.sh first" in configured.stderr, configured.stderr
-
-
-if __name__ == "__main__":
-    main()

@@ -7,8 +7,11 @@ import re
 import subprocess
 import tempfile
 
-import rights
-from cluster import BUILD, DEADLINE_S, free_ports, generate_keys, main, until
+import pytest
+
+from cluster import BUILD, DEADLINE_S, free_ports, generate_keys, until
+
+pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 NGINX_STREAM = pathlib.Path("/usr/lib/nginx/modules/ngx_stream_module.so")
 CONFIG = """load_module {build}/nginx/ngx_hivemind.so; {modules}
@@ -86,7 +89,7 @@ def test_scheme_defined_by_map():
 
 def test_stream_server_that_hides_the_client():
     if not NGINX_STREAM.exists():
-        rights.skip("libnginx-mod-stream is not installed")
+        pytest.skip("libnginx-mod-stream is not installed")
     wildcard, loopback, proxied, front, middle, other = free_ports(6)
     listen = f"listen 127.0.0.1:{front};"
     with nginx_directory() as directory:
@@ -130,7 +133,3 @@ def test_stream_server_that_hides_the_client():
         module = f"load_module {BUILD}/nginx/ngx_stream_hivemind.so;"
         for service, expected in ("nginx-sites", ["stream.conf:1"]), ("db", []):
             assert find_warnings(f"upstream web {{ hivemind service={service}; }}" + server("web"), module) == expected
-
-
-if __name__ == "__main__":
-    main()

@@ -4,7 +4,6 @@ import contextlib
 import http.client
 import http.server
 import json
-import os
 import re
 import signal
 import ssl
@@ -16,12 +15,16 @@ import time
 import urllib.request
 from pathlib import Path
 
+import pytest
+
 import cluster as system
-import places
+import namespaces
 from cluster import BUILD, Cluster, free_ports, hivemind, until
 from generated_config import SITES, generate_files, install_files
 from paths import ROOT
 from test_sites import Proxy, announce
+
+pytestmark = [pytest.mark.plain, pytest.mark.usefixtures("sbin_in_path"), pytest.mark.needs("nginx_module")]
 
 SHOP, WIKI = "shop.corp.internal", "wiki.corp.internal"
 CONFIG = """load_module /usr/lib/nginx/modules/ngx_stream_module.so; load_module %(module)s; load_module %(stream_module)s;
@@ -120,7 +123,7 @@ class Sites(contextlib.ExitStack):
         self.services = services
 
     def __enter__(self):
-        places.enter()
+        namespaces.enter()
         with contextlib.ExitStack() as stack:
             cluster = stack.enter_context(Cluster())
             control, dns, *ports = free_ports(4)
@@ -141,6 +144,7 @@ class Sites(contextlib.ExitStack):
             until(f"{request} {more} gets {wanted}", lambda proxy=proxy: proxy.get(*request, **more) == wanted)
 
 
+@pytest.mark.namespaces("net")
 def test_sticky_sessions():
     with Sites() as sites:
         first, second = sites.proxies
@@ -169,6 +173,7 @@ def test_sticky_sessions():
         assert first.cookie(SHOP) is None
 
 
+@pytest.mark.namespaces("net")
 def test_backend_https():
     with Sites() as sites:
         host, proxy, names = sites.hosts[0], sites.proxies[0], set()
@@ -193,6 +198,7 @@ def test_backend_https():
         assert waiting.makefile().read().endswith("tls /")
 
 
+@pytest.mark.namespaces("net")
 def test_path_routes():
     with Sites() as sites:
         (one, two), proxy = sites.hosts, sites.proxies[0]
@@ -221,6 +227,7 @@ def test_path_routes():
             sites.expect(wanted, SHOP, "/api", source=source)
 
 
+@pytest.mark.namespaces("net")
 def test_route_spellings():
     """The unit test ngx_paths has more spellings."""
     with Sites() as sites:
@@ -270,6 +277,7 @@ class ConnectionLogin(Application):
         self.earlier += (credentials,)
 
 
+@pytest.mark.namespaces("net")
 def test_connection_authentication():
     with Sites() as sites:
         host, proxy = sites.hosts[0], sites.proxies[0]
@@ -301,6 +309,7 @@ def test_connection_authentication():
         assert proxy.get(SHOP, Authorization="Bearer x") == "401" and int(proxy.headers["X-Earlier"]) > 0, "other schemes share connections"
 
 
+@pytest.mark.namespaces("net")
 def test_conflicts():
     with Sites() as sites:
         (one, two), proxy = sites.hosts, sites.proxies[0]
@@ -351,6 +360,7 @@ def test_invalid_values():
             assert done.returncode != 0 and reason in done.stderr, (keys, done)
 
 
+@pytest.mark.namespaces("net")
 def test_yaml_keys_and_udp():
     with Sites(f"""services:
   - {{name: shop, port: 1, vhosts: [{SHOP}], sticky: true, sticky_cookie: "srv,path=/a", backend_https: true, routes: [/api=api]}}
@@ -371,8 +381,8 @@ def test_yaml_keys_and_udp():
         assert (sorted(ports("udp")), ports("tcp")) == (["5060", "5061"], ["5061"])
 
 
+@pytest.mark.namespaces("net")
 def test_http2_syntax():
-    places.enter()
     with tempfile.TemporaryDirectory() as directory:
         def find_http2(*nginx, file=SITES):
             return set(re.findall(r"(?:\d+ ssl |\d+ |if \(\$)?http2[^;]*", generate_files(Path(directory), *nginx)[file]))
@@ -383,6 +393,7 @@ def test_http2_syntax():
         assert find_http2("1.22.1", "") == find_http2("1.26.3", "") == set()
 
 
+@pytest.mark.namespaces("net")
 def test_http2_requires_tls():
     """The default server of a port decides whether nginx accepts cleartext HTTP/2. That is first the generated server,
     and then a server that includes the snippet."""
@@ -404,6 +415,7 @@ def test_http2_requires_tls():
                 assert result == ("505 2" if "http2 on" in files[SITES] else "000 0"), result
 
 
+@pytest.mark.namespaces("net")
 def test_http2_and_websocket_timeout():
     with Sites() as sites:
         proxy = sites.proxies[0]
@@ -437,6 +449,7 @@ def serve_shop_over_tls():
         yield proxy, lambda path: ("-H", f"Host: {SHOP}", f"https://127.0.0.1:{proxy.values['tls']}{path}")
 
 
+@pytest.mark.namespaces("net")
 def test_upgrade_headers():
     with serve_shop_over_tls() as (proxy, request):
         response = proxy.curl("--http2", "-D", "-", *request("/apache")).lower()
@@ -448,6 +461,7 @@ def test_upgrade_headers():
             assert response.startswith(f"HTTP/1.1 {status}") and ("Upgrade: " in response) == (status == 101), (protocol, response)
 
 
+@pytest.mark.namespaces("net")
 def test_replaced_header():
     """Follows docs/how-to/customize-nginx.md."""
     headers = re.search(r"proxy_set_header Host \$http_host;\n(.+\n)+", (ROOT / "docs/how-to/customize-nginx.md").read_text())[0]
@@ -457,6 +471,7 @@ def test_replaced_header():
         assert proxy.get(f"{SHOP}:8443", "/host") == f"200 shop {SHOP}:8443"
 
 
+@pytest.mark.namespaces("net")
 def test_server_sent_events():
     with serve_shop_over_tls() as (_, request):
         for version in "--http1.1", "--http2":
@@ -467,6 +482,7 @@ def test_server_sent_events():
             assert line == b"data: first\n", version
 
 
+@pytest.mark.namespaces("net")
 def test_login_and_local_files():
     """Follows docs/how-to/customize-nginx.md."""
     manual = (ROOT / "docs/how-to/customize-nginx.md").read_text()
@@ -506,6 +522,7 @@ def test_login_and_local_files():
         assert done.returncode == 0 and all(item in done.stderr for item in items) and f"{first.dir}/stream.conf" in done.stderr, done
 
 
+@pytest.mark.namespaces("net")
 def test_login_with_forged_headers():
     """Follows docs/how-to/customize-nginx.md."""
     received = {}
@@ -532,6 +549,7 @@ def test_login_with_forged_headers():
         assert "could not build" not in (proxy.dir / "log").read_text()
 
 
+@pytest.mark.namespaces("net")
 def test_site_list():
     """GET /nginx/sites and /nginx/certificates, which the web UI displays, return what the API reference shows."""
     with Sites() as sites:
@@ -563,8 +581,3 @@ def test_site_list():
         [certificate] = get("certificates")
         assert certificate.keys() == examples["certificates"][0].keys() and certificate["site"] == SHOP, certificate
         assert round((certificate["ends"] - time.time()) / 86400) == 30, certificate
-
-
-if __name__ == "__main__":
-    os.environ["PATH"] += ":/usr/sbin"
-    system.main()

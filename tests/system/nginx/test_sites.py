@@ -10,9 +10,18 @@ import socket
 import subprocess
 import threading
 
+import pytest
+
 import cluster as system
-import places
+import namespaces
 from cluster import BUILD, DEADLINE_S, Cluster, free_ports, until
+
+pytestmark = [
+    pytest.mark.plain,
+    pytest.mark.namespaces("net"),
+    pytest.mark.usefixtures("sbin_in_path"),
+    pytest.mark.needs("nginx_module"),
+]
 
 SHOP, WWW, INTRA = "weber.example", "www.weber.example", "intra.example"
 VISITOR, VISITOR_6, OFFICE, OFFICE_6 = "203.0.113.9", "2001:db8:2::9", "203.0.113.7", "2001:db8:1::7"
@@ -77,7 +86,7 @@ class Proxy:
         self.values = {"module": module, "dir": self.dir, "name": name, "key": cluster.key, "join": join,
                        "token": cluster.token(name, "nginx, no-sites"),
                        **dict(zip(("http", "node", "tls"), free_ports(3)))}
-        is_apart = "HIVEMIND_INSIDE" in os.environ  # in a network of its own IPv4 comes as mapped addresses
+        is_apart = namespaces.is_inside("net")  # in a network of its own IPv4 comes as mapped addresses
         self.values.update(listen=f"{'[::]' if is_apart else '127.0.0.1'}:{self.values['http']}", mapped="ipv6only=off" * is_apart)
         self.process = self.headers = None
         (self.dir / "index.html").write_text("own")
@@ -133,7 +142,7 @@ class Sites(contextlib.ExitStack):
     """A control node, two hosts and two nginx."""
 
     def __enter__(self):
-        places.enter()
+        namespaces.enter()
         if not os.path.exists("/proc/self/net/dev_snmp6/lan"):
             addresses = VISITOR, VISITOR_6, OFFICE, OFFICE_6, PROXY, GATEWAY, GATEWAY_6, "172.31.0.9", "172.32.0.9", "100.64.0.9"
             lines = ["link add lan type veth peer name router", "link set lan up", "link set router up", "addr add 192.168.7.2/24 dev lan",
@@ -623,8 +632,3 @@ def test_sessions():
                 assert [session.recv(1) for session in sessions] == [b""] * len(sessions), "those at the last one have ended"
                 sessions = [sites.enter_context(socket.create_connection(("127.0.0.1", door), DEADLINE_S)) for door in doors]
         assert any("[error]" in line and "close=failing" in line for line in (first.dir / "log").read_text().splitlines())
-
-
-if __name__ == "__main__":
-    os.environ["PATH"] += ":/usr/sbin"
-    system.main()

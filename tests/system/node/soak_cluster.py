@@ -10,7 +10,7 @@ import signal
 import subprocess
 import urllib.request
 
-import places
+import namespaces
 from cluster import BUILD, Cluster, until
 
 CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
@@ -145,7 +145,7 @@ class Site:
     def __init__(self, stack):
         self.cluster = cluster = stack.enter_context(Cluster())
         has_proxy = bool(NGINX) and NGINX_MODULE.exists()
-        self.net = places.Net(len(NAMES) + has_proxy)
+        self.net = namespaces.Net(len(NAMES) + has_proxy)
         stack.callback(self.net.close)
         self.net.add("10.9.0.254/24")
         (cluster.dir / "tokens").write_text("admin-0123456789abcdef admin\n")
@@ -157,7 +157,7 @@ class Site:
         self.machines = {}
         for name, place in zip(NAMES, self.net.places):
             place.move(place.address)
-            disk = places.Disk(cluster.dir / f"{name}.disk", DISK_MIB)
+            disk = namespaces.Disk(cluster.dir / f"{name}.disk", DISK_MIB)
             stack.callback(disk.close)
             self.machines[name] = Machine(cluster, place, disk, name, join + self.text(name))
         stack.callback(self.end)

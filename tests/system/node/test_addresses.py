@@ -8,10 +8,14 @@ import socket
 import subprocess
 import time
 
-import places
-from cluster import BUILD, Cluster, main, until
+import pytest
+
+import namespaces
+from cluster import BUILD, Cluster, until
 from demo import dns_query
 from test_lite import Lite
+
+pytestmark = pytest.mark.namespaces("net")
 
 PORT = 9610
 NGINX = shutil.which("nginx", path="/usr/sbin:/usr/bin:/sbin:/bin")
@@ -21,7 +25,7 @@ NGINX = shutil.which("nginx", path="/usr/sbin:/usr/bin:/sbin:/bin")
 def machines(count):
     """A cluster of nodes that find their address by themselves, and places for them."""
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(count)
+        net = namespaces.Net(count)
         stack.callback(net.close)
 
         def add(name, place, roles, text=""):
@@ -39,7 +43,6 @@ def address_of(control, name):
 
 def test_it_comes_late():
     """At the first start and at later ones, with and without others to join, as DHCP does at a boot."""
-    places.enter()
     with machines(2) as (cluster, stack, net, add):
         one, other = net.places
         one.leave()
@@ -74,13 +77,12 @@ def test_it_comes_late():
 def test_names():
     """Its own name means loopback, as Debian has it, and the other's has two addresses, of which one
     is answered at. There is no router."""
-    places.enter()
     with machines(2) as (cluster, stack, net, add):
         one, other = net.places
         for place, last in (one, 1), (other, 2):
             subprocess.run([*place.inside, "ip", "address", "add", f"2001:db8::{last}/64", "dev", "eth0",
                             "nodad"], check=True)
-        places.cover(stack, cluster.dir, "/etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 here.example\n"
+        namespaces.cover(stack, cluster.dir, "/etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 here.example\n"
                      f"2001:db8::1 c1.example\n{one.address} c1.example\n")
         control = add("c1", one, "control", "join: [here.example]\ncontrol: {bootstrap: true}\n")
         control.file.write_text(control.file.read_text() + f"advertise: {one.address}\n")
@@ -92,13 +94,12 @@ def test_names():
 
 def test_ipv6_alone():
     """A control node that has IPv4, too, is reached at its IPv6 address as soon as it advertises that."""
-    places.enter()
     with machines(3) as (cluster, stack, net, add):
         for number, place in enumerate(net.places, 1):
             if number > 1:
                 subprocess.run([*place.inside, "ip", "-4", "address", "flush", "dev", "eth0"], check=True)
             subprocess.run([*place.inside, "ip", "address", "add", f"2001:db8::{number}/64", "dev", "eth0", "nodad"], check=True)
-        places.cover(stack, cluster.dir, "/etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 here.example\n"
+        namespaces.cover(stack, cluster.dir, "/etc/hosts", f"127.0.0.1 localhost\n127.0.1.1 here.example\n"
                      f"2001:db8::1 c1.example\n{net.places[0].address} c1.example\n")
         control = add("c1", net.places[0], "control", "control: {bootstrap: true}\n")
         text = control.file.read_text()
@@ -122,7 +123,6 @@ def test_ipv6_alone():
 
 def test_its_successor():
     """A machine loses its power, so that no stream ends, and another one gets its address."""
-    places.enter()
     with machines(3) as (cluster, stack, net, add):
         one, old, new = net.places
         control = add("c1", one, "control", "control: {bootstrap: true}\n").start()
@@ -142,7 +142,6 @@ def test_its_successor():
 
 def test_a_voter_at_the_address_of_a_dead_one():
     """Both lost their power, and DHCP gives the address of the one that stays away to the other."""
-    places.enter()
     with machines(3) as (cluster, stack, net, add):
         join = "join: [" + ", ".join(place.address for place in net.places) + "]\n"
         one, two, three = [add(f"c{number}", place, "control", join + "control: {bootstrap: true}\n").start()
@@ -180,7 +179,6 @@ def is_whole(control, members):
 
 def test_the_control_plane_moves():
     """No control node knows the new address of another one. All know a host, which stays where it is."""
-    places.enter()
     with machines(4) as (cluster, stack, net, add):
         *controls, home = net.places
         first = add("c1", controls[0], "control", "control: {bootstrap: true}\n").start()
@@ -203,7 +201,6 @@ def test_the_control_plane_moves():
 def test_a_control_node_moves_back():
     """All are at other addresses for a while, and then one is where it was before. The others must not look for it
     where it was meanwhile."""
-    places.enter()
     with machines(3) as (cluster, stack, net, add):
         before = net.places[2].address
         join = "join: [" + ", ".join(place.address.replace("10.9.0.", "10.9.0.10") for place in net.places) + "]\n"
@@ -227,7 +224,6 @@ def test_a_control_node_moves_back():
 
 def test_the_voters_of_a_named_log_move():
     """The control plane has a quorum with one of the two, so that nobody notes the new address of the other one."""
-    places.enter()
     with machines(3) as (cluster, stack, net, add):
         first = add("c1", net.places[0], "control, names", "control: {bootstrap: true}\n").start()
         until("it is ready", first.is_healthy)
@@ -253,7 +249,6 @@ def test_the_voters_of_a_named_log_move():
 
 def test_a_member_that_knows_no_node():
     """A host starts again while the only control node has another address than under join: there."""
-    places.enter()
     with machines(2) as (cluster, stack, net, add):
         one, other = net.places
         control = add("c1", one, "control", "control: {bootstrap: true}\n").start()
@@ -269,7 +264,6 @@ def test_a_member_that_knows_no_node():
 
 def test_all_follow():
     """Here nginx and a camera; the daemon does it in test_partition.py."""
-    places.enter()
     with machines(3) as (cluster, stack, net, add):
         one, camera, proxy = net.places
         net.add("10.9.0.254/24")
@@ -288,7 +282,7 @@ def test_all_follow():
             hivemind {{ name px; key_file {cluster.key}; token_file {cluster.nginx_token}; join {one.address}; state {cluster.dir}/px;
                        socket {cluster.dir}/px.sock; }}""")
         if NGINX and (BUILD / "nginx" / "ngx_hivemind.so").exists():
-            disk = places.Disk(cluster.dir / "px", 16)
+            disk = namespaces.Disk(cluster.dir / "px", 16)
             stack.callback(disk.close)
             nginx = subprocess.Popen([*proxy.inside, NGINX, "-c", str(config)])
             stack.callback(nginx.wait)
@@ -315,7 +309,3 @@ def test_all_follow():
             camera.move("10.9.0.77")
             until("it is served elsewhere, long before its next keepalive",
                   lambda: served() == {"10.9.0.77"})
-
-
-if __name__ == "__main__":
-    main()

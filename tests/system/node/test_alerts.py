@@ -10,7 +10,7 @@ import subprocess
 import textwrap
 import threading
 
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from paths import ROOT
 from test_problems import Observer
 
@@ -198,7 +198,3 @@ def test_graceful_stop_is_not_a_failure():
         host.kill()
         until("h1 is removed", lambda: "h1" not in observer.node.members(), 60)
         assert list_kinds(observer.node, "h1")[-1] == "member_failed"
-
-
-if __name__ == "__main__":
-    main()

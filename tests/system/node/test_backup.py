@@ -11,13 +11,16 @@ import stat
 import subprocess
 import time
 
+import pytest
+
 import dnsquery
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, corrupt_byte, free_ports, hivemind, main, until
-from rights import needs
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, corrupt_byte, free_ports, hivemind, until
 from test_control import control_plane, voters
 from test_events import ROOT
 from test_http import ADMIN, TOKENS, Api
 from test_recovery import start
+
+pytestmark = pytest.mark.slow
 
 EPOCH = 65536
 NO_QUORUM = 5
@@ -454,9 +457,9 @@ exit 124
 """
 
 
+@pytest.mark.needs("mounts")
 def test_what_is_around_the_daily_backup():
     """Other clusters, places without their disk, full disks, and datasets that only a liar has."""
-    needs("mounts")
     with Cluster() as cluster:
         here = cluster.dir
         for path in "bin", "var", "srv", "nas":
@@ -654,9 +657,9 @@ def test_a_replica_that_was_removed_while_it_was_offline():
         assert "failing dataset blog" not in b.facts()
 
 
+@pytest.mark.needs("mounts")
 def test_a_dataset_without_its_disk():
     """The only replica begins anew, and doctor knows that there were rows."""
-    needs("mounts")
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
         until("it is ready", node.is_healthy)
@@ -703,7 +706,3 @@ def test_a_dataset_without_its_disk():
         good(node, "store add", "blog", "c1")
         until("it waits", lambda: node.facts().get("store.blog"))
         assert "is empty" not in doctor(), doctor()
-
-
-if __name__ == "__main__":
-    main()

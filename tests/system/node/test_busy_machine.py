@@ -9,8 +9,12 @@ import socket
 import subprocess
 import time
 
-from cluster import BUILD, Cluster, main, until
-from rights import needs
+import pytest
+
+from cluster import BUILD, Cluster, until
+from requirements import require
+
+pytestmark = pytest.mark.needs("networks")
 
 ADDRESS = "10.9.0.1"
 CLONE_NEWNET = 0x40000000
@@ -23,7 +27,7 @@ def run_ip(*commands):
 
 def enter_new_network():
     """Moves this process to a new network namespace with the interfaces eth0 and eth1."""
-    needs("networks")
+    require("networks")
     assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0
     run_ip("link set lo up", "link add eth0 up type veth peer name eth1", "link set eth1 up", f"address add {ADDRESS}/24 dev eth0")
 
@@ -86,8 +90,8 @@ def test_dns_server_with_many_addresses():
         assert_idle_loop(node)
 
 
+@pytest.mark.needs("mounts")
 def test_lite_client_with_unresponsive_dns_server():
-    needs("mounts")
     enter_new_network()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         dns_server, member = (stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2))
@@ -107,7 +111,3 @@ def test_lite_client_with_unresponsive_dns_server():
         dns_server.recv(512)
         lite.terminate()
         lite.wait(20)
-
-
-if __name__ == "__main__":
-    main()

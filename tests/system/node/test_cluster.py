@@ -11,11 +11,11 @@ import socket
 import subprocess
 import time
 
+import pytest
+
 import dnsquery
 from cluster import DEADLINE_S, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
-
 from commands import Control
-from rights import needs
 from secure import Secure
 
 CONTROLS = ["c1", "c2", "c3"]
@@ -260,10 +260,10 @@ def test_few_descriptors_are_left():
         until("its log says so", lambda: host.logged("not enough file descriptors"))
 
 
+@pytest.mark.needs("root")
 def test_started_as_root():
     """It becomes `user:`, and of root's rights keeps that to listen at low ports. It needs few others, as
     containers take them away."""
-    needs("root")
     with Cluster() as cluster:
         cluster.dir.chmod(0o755)
         port, = free_ports(1)
@@ -668,8 +668,3 @@ def test_report_over_a_restart():
             until("it is committed", lambda: "web" in cluster.nodes["c1"].ask("services").stdout)
             dns.start()
             assert announce.wait() == 0
-
-
-if __name__ == "__main__":
-    from cluster import main
-    main()

@@ -6,7 +6,7 @@ import signal
 import socket
 import time
 
-from cluster import DEADLINE_S, Cluster, free_ports, hivemind, main, until
+from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
 
 
 def control_plane(cluster, count=3, text="", after="", roles="control"):
@@ -287,7 +287,3 @@ def test_two_clusters():
         for node in nodes:
             until("they are together", lambda n=node: n.members() == ["c1", "c2"], 2 * DEADLINE_S)
         assert [(node.data / "quarantine-1").exists() for node in nodes].count(True) == 1
-
-
-if __name__ == "__main__":
-    main()

@@ -7,7 +7,7 @@ import os
 import pathlib
 import subprocess
 
-from cluster import BUILD, Cluster, free_ports, main, until
+from cluster import BUILD, Cluster, free_ports, until
 from paths import ROOT
 
 HANDLER = """#!/bin/sh
@@ -201,7 +201,3 @@ def test_without_quorum_an_emit_exits_with_5():
         nodes[1].kill()
         done = nodes[2].ask("emit", "late", "--timeout", "1s")
         assert done.returncode == 5 and "may or may not be committed" in done.stderr, done
-
-
-if __name__ == "__main__":
-    main()

@@ -6,10 +6,11 @@ import signal
 import subprocess
 import time
 
+import pytest
+
 import secure
-from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, main, until
+from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, until
 from demo import dns_query
-from rights import needs
 from secure import Secure, is_served
 
 LITE = BUILD / "bin" / "hivemind-lite"
@@ -335,9 +336,9 @@ def test_names_are_looked_up():
             cluster.answers("video", HERE)
 
 
+@pytest.mark.needs("mounts")
 def test_names_are_looked_up_again():
     """Until one of them stands for a member. In a mount namespace of its own, whose /etc/hosts is written here."""
-    needs("mounts")
     with Answering() as cluster:
         port = cluster.join.rsplit(":", 1)[1]
         hosts = cluster.dir / "hosts"
@@ -378,7 +379,3 @@ def test_the_command_line():
     done = subprocess.run([LITE, "--join", "127.0.0.1", "--service", "web:1", "--key", "/nowhere"],
                           capture_output=True, text=True, check=False, env=ENVIRONMENT)
     assert done.returncode == 1 and "/nowhere" in done.stderr, done
-
-
-if __name__ == "__main__":
-    main()

@@ -5,7 +5,7 @@ import signal
 import socket
 import time
 
-from cluster import DEADLINE_S, Cluster, free_ports, hivemind, main, until
+from cluster import DEADLINE_S, Cluster, free_ports, hivemind, until
 
 
 def test_watchdog_notifications():
@@ -60,7 +60,3 @@ def test_doctor_suggests_grace():
         until("the host has rejoined", lambda: control.members() == ["c1", "h1"])
         note, = find_notes()
         assert "1 time " in note and "h1" in note and "control.unresponsive_grace" in note, note
-
-
-if __name__ == "__main__":
-    main()

@@ -12,7 +12,7 @@ import urllib.parse
 import urllib.request
 
 import dnsquery
-from cluster import BUILD, Cluster, free_ports, main, until
+from cluster import BUILD, Cluster, free_ports, until
 from metrics_table import check, documented
 from paths import ROOT
 
@@ -231,7 +231,3 @@ def test_alerts_and_dashboard():
     alerts = re.sub("summary:.*|action:.*", "", (MONITORING / "alerts.yml").read_text())
     for name in set(re.findall(r"hivemind_\w+", alerts + " ".join(panels))):
         assert re.sub("_(bucket|sum|count)$", "", name) in table or name in table, f"nobody tells {name}"
-
-
-if __name__ == "__main__":
-    main()

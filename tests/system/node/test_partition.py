@@ -7,10 +7,14 @@ import re
 import socket
 import time
 
+import pytest
+
 import dnsupdate
-import places
-from cluster import Cluster, main, until
+import namespaces
+from cluster import Cluster, until
 from dnsquery import A, serial
+
+pytestmark = [pytest.mark.slow, pytest.mark.namespaces("net")]
 
 PORT = 9610
 IP_FREEBIND = 15  # of Linux; Python has no name for it
@@ -21,7 +25,7 @@ MAJORITY = [name for name in ROLES if name not in MINORITY]
 
 
 def begin(cluster, stack):
-    net = places.Net(len(ROLES))
+    net = namespaces.Net(len(ROLES))
     stack.callback(net.close)
     join = ", ".join(place.address for place in net.places[:3])
     for (name, role), place in zip(ROLES.items(), net.places):
@@ -44,7 +48,6 @@ def serving(node):
 
 
 def test_two_sides():
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         net = begin(cluster, stack)
         nodes = cluster.nodes
@@ -75,9 +78,8 @@ def test_two_sides():
 
 def test_a_dns_server_that_is_out_of_date():
     """Cut off, it does not know what others have changed, so it cannot say that there is nothing to change."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(3)
+        net = namespaces.Net(3)
         stack.callback(net.close)
         net.add("10.9.0.254/24")
         zone = "dns: {zones: [{name: home.arpa, update: [{tsig: admin}]}]}\n"
@@ -124,9 +126,8 @@ def test_a_dns_server_that_is_out_of_date():
 
 def test_an_address_that_changes():
     """Its lease ended while it ran, and the network gave it another address."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(2)
+        net = namespaces.Net(2)
         stack.callback(net.close)
         one, other = net.places
         one.move(one.address)
@@ -168,9 +169,8 @@ def hold(address):
 
 def test_dns_at_every_address():
     """One that cannot be used costs the others nothing, and is used when it can be."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(0)
+        net = namespaces.Net(0)
         stack.callback(net.close)
         net.add("10.9.0.1/24")
         node = cluster.add("d1", PORT, "control, dns, host", "control: {bootstrap: true}\n"
@@ -207,7 +207,7 @@ def test_dns_at_every_address():
 
 def begin_alone(cluster, stack, role, text):
     """A place with a default route, and a node for it that finds its address by itself."""
-    net = places.Net(1)
+    net = namespaces.Net(1)
     stack.callback(net.close)
     place, = net.places
     place.move(place.address)
@@ -219,7 +219,6 @@ def begin_alone(cluster, stack, role, text):
 
 def test_a_lookup_that_outlives_its_node():
     """It ends after the node has started again at another address, and harms nobody there."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         place, host = begin_alone(cluster, stack, "host", "join: [10.9.0.9, control.example]\n")
         place.silence_names(stack, cluster.dir, 8)  # longer than until it looks at its address
@@ -233,11 +232,10 @@ def test_a_lookup_that_outlives_its_node():
 
 def test_a_lost_address_and_unresponsive_name_servers():
     """A node that waits for an address still answers."""
-    places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         place, control = begin_alone(cluster, stack, "control",
                                      "join: [control.example]\ncontrol: {bootstrap: true}\n")
-        hosts = places.cover(stack, cluster.dir, "/etc/hosts", f"{place.address} control.example\n")
+        hosts = namespaces.cover(stack, cluster.dir, "/etc/hosts", f"{place.address} control.example\n")
         control.start()
         until("it is ready", control.is_healthy)
         hosts.write_text("")
@@ -249,7 +247,3 @@ def test_a_lost_address_and_unresponsive_name_servers():
         place.move("10.9.0.77")
         until("it is well elsewhere",
               lambda: control.logged("addr=10.9.0.77:9610 data=") and control.is_healthy())
-
-
-if __name__ == "__main__":
-    main()

@@ -5,7 +5,7 @@ import re
 import socket
 import urllib.request
 
-from cluster import BUILD, Cluster, free_ports, hivemind, main, until, write_token
+from cluster import BUILD, Cluster, free_ports, hivemind, until, write_token
 
 
 class Observer:
@@ -172,7 +172,3 @@ def test_last_dns_server_fails():
         observer.expect(("zone_down", "b.test"), ("node_failed", "d2"))
         first.kill()
         observer.expect(("role_down", "dns"), ("node_failed", "d1"), ("node_failed", "d2"))
-
-
-if __name__ == "__main__":
-    main()

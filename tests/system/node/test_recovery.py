@@ -7,7 +7,7 @@ import threading
 import time
 
 import dnsquery
-from cluster import Cluster, free_ports, hivemind, main, until
+from cluster import Cluster, free_ports, hivemind, until
 from test_control import by_name, control_plane, voters
 from test_http import Api
 
@@ -312,7 +312,3 @@ def test_an_older_copy_of_a_host():
         done = host.ask("announce", "api", "9090", "--timeout", "5s")
         assert done.returncode == 0, (done.stdout, done.stderr)
         assert not host.logged("EXPIRED")
-
-
-if __name__ == "__main__":
-    main()

@@ -2,7 +2,7 @@
 DNS for a while."""
 
 import dnsquery
-from cluster import Cluster, free_ports, hivemind, main, until
+from cluster import Cluster, free_ports, hivemind, until
 
 
 def addresses(server, name):
@@ -58,7 +58,3 @@ def test_many_hosts_at_once():
         hosts[1].kill()
         hosts[0].kill()
         until("nothing is left", lambda: addresses(server, "web.corp.internal") == [])
-
-
-if __name__ == "__main__":
-    main()

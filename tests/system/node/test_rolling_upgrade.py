@@ -8,11 +8,15 @@ import shutil
 import socket
 import threading
 
+import pytest
+
 import dnsquery
 import previous_release
-from cluster import BUILD, DEADLINE_S, hivemind, main, until
+from cluster import BUILD, DEADLINE_S, hivemind, until
 from secure import done
 from upgrade_cluster import API_TOKEN, SITE, ZONE, UpgradeCluster
+
+pytestmark = [pytest.mark.plain, pytest.mark.slow, pytest.mark.needs("nginx_module")]
 
 REQUEST_INTERVAL_S = 0.02
 
@@ -237,7 +241,3 @@ def test_rolling_upgrade():
             until(f"{node.name} has every acknowledged entry", lambda: read_entries(node) == set(range(log_writer.completed)))
         check_joins(cluster, join_token)
         check_restore(cluster, backup, entries_in_backup)
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,5 @@
-"""Runs a cluster of real processes through overlapping faults for minutes. Usage: test_soak.py [SEED [SECONDS]].
+"""Runs a cluster of real processes through overlapping faults for minutes.
+$HIVEMIND_SOAK_SEED and $HIVEMIND_SOAK_SECONDS override the random seed and the duration.
 After each burst, all faults are healed. Then all nodes must agree, no acknowledged change may be lost, no log may
 report a bug, and no process may have grown. A seed reproduces the same faults at the same times. $HIVEMIND_SOAK_LOGS
 is a directory for the logs of the nodes and commands."""
@@ -7,14 +8,22 @@ import contextlib
 import os
 import random
 import signal
-import sys
 import time
 
-import places
+import pytest
+
 from cluster import until
 from soak_changes import Changes
 from soak_checks import check_logs, check_use, find_faults, tell
 from soak_cluster import CONTROLS, NAMES, SERVERS, Site
+
+pytestmark = [
+    pytest.mark.full,
+    pytest.mark.plain,
+    pytest.mark.exclusive,
+    pytest.mark.namespaces("net", "pid"),
+    pytest.mark.needs("nginx_module"),
+]
 
 ACCIDENTS_MAX = 5  # at a time
 CALM_S = 120  # until all is well after a storm
@@ -214,8 +223,7 @@ def soak(seed, seconds):
         print(f"seed {seed}: {number} storms")
 
 
-if __name__ == "__main__":
-    places.enter(processes=True)
-    SEED = int(sys.argv[1]) if len(sys.argv) > 1 else random.SystemRandom().randrange(1, 10**6)
-    print(f"seed {SEED}", flush=True)
-    soak(SEED, float(sys.argv[2]) if len(sys.argv) > 2 else 300)
+def test_soak():
+    seed = int(os.environ.get("HIVEMIND_SOAK_SEED") or random.SystemRandom().randrange(1, 10**6))
+    print(f"seed {seed}", flush=True)
+    soak(seed, float(os.environ.get("HIVEMIND_SOAK_SECONDS", "300")))

@@ -2,7 +2,11 @@
 
 import struct
 
-from cluster import Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import Cluster, free_ports, hivemind, until
+
+pytestmark = pytest.mark.plain
 
 
 def contents(directory):
@@ -53,7 +57,3 @@ def test_data_directory_of_a_newer_release_is_refused():
         (node.data / "format").write_text("format 99, written by hivemind 7.1.0\n")
         assert node.start().wait() == 1
         assert node.logged("newer release, hivemind 7.1.0"), node.log.read_text()
-
-
-if __name__ == "__main__":
-    main()

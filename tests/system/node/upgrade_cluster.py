@@ -9,7 +9,7 @@ import subprocess
 import threading
 
 import previous_release
-import rights
+import requirements
 from cluster import BUILD, DEADLINE_S, Cluster, Node, free_ports, until
 from secure import done, voters
 
@@ -58,7 +58,7 @@ class Proxy(Node):
             key=self.cluster.key, token=self.cluster.nginx_token, join=" ".join(self.cluster.join), address=self.host.address,
             port=self.port, socket=self.socket, http_port=self.cluster.http_port))
         with self.log.open("a") as log:
-            self.process = subprocess.Popen([shutil.which("nginx", path=rights.PATH), "-p", self.dir, "-c", config], stderr=log)
+            self.process = subprocess.Popen([shutil.which("nginx", path=requirements.PATH), "-p", self.dir, "-c", config], stderr=log)
         return self
 
     def stop(self):

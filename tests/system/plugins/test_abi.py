@@ -6,8 +6,12 @@ import re
 import subprocess
 import tempfile
 
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
+import pytest
+
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from paths import ROOT
+
+pytestmark = pytest.mark.plain
 
 ABI = ROOT / "tests" / "abi"
 NOW = [f"-I{ROOT}/core/include", f"-I{BUILD}/core/include"]
@@ -119,7 +123,3 @@ def test_an_old_module_runs():
                 done = subprocess.run([HIVEMIND, "old", "echo", "again", "--socket", node.socket, *options],
                                       stdout=subprocess.PIPE, text=True, check=True, env=environment)
                 assert done.stdout == said, done.stdout
-
-
-if __name__ == "__main__":
-    main()

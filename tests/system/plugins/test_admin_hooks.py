@@ -8,9 +8,13 @@ import re
 import shutil
 import subprocess
 
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
 from test_modules import install
+
+pytestmark = pytest.mark.plain
 
 
 def build_guard(directory, *flags):
@@ -121,7 +125,3 @@ def test_check_before_leave():
         file.unlink()
         assert leave(modules).returncode == 0
         until("the node has stopped", lambda: not host.alive())
-
-
-if __name__ == "__main__":
-    main()

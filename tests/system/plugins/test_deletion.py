@@ -12,10 +12,15 @@ import pathlib
 import re
 import shutil
 import subprocess
+import sys
 import tempfile
 
-from cluster import BUILD, Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import BUILD, Cluster, free_ports, hivemind, until
 from paths import ROOT
+
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.exclusive]
 
 
 def run(tree, *command):
@@ -93,7 +98,7 @@ def check_deletion(name):
     with deleted(tree, name) as folder:
         assert not (dependents := find_dependents(tree, folder)), f"these files need modules/{name}: {dependents}"
         run(tree, "ninja", "-C", "build")  # also the tests, the simulator, the benchmarks, the manual and the static program
-        run(tree, "tests/python.sh", "tests/system/test_smoke.py")
+        run(tree, sys.executable, "-m", "pytest", "tests/system/test_smoke.py")
         run(tree, "tests/python.sh", "-c", f"import test_deletion; test_deletion.check_commands({name!r})")
 
 
@@ -141,7 +146,3 @@ def test_without_store():
 
 def test_without_vip():
     check_deletion("vip")
-
-
-if __name__ == "__main__":
-    main()

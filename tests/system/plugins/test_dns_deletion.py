@@ -4,13 +4,18 @@ import contextlib
 import json
 import re
 import subprocess
+import sys
 import unittest.mock
 
+import pytest
+
 import cluster as system
-from cluster import Cluster, free_ports, hivemind, main, until
+from cluster import Cluster, free_ports, hivemind, until
 from dnsquery import NOERROR, SERVFAIL, SOA, ask
 from paths import ROOT
 from test_deletion import deleted, run, scratch_tree
+
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.exclusive]
 
 PLUGINS = {name: set(re.findall(r"\w+", requirements)) for name, requirements in
            re.findall(r"^  '([a-z]+)': \[(.*)\]", (ROOT / "modules/dns/meson.build").read_text(), re.M)}
@@ -88,7 +93,7 @@ def test_without_any_plugin():
     with build_without(PLUGINS) as tree:
         check_settings_are_refused(tree, PLUGINS)
         check_mixed_cluster(tree)
-        run(tree, "tests/python.sh", "tests/system/test_smoke.py")
+        run(tree, sys.executable, "-m", "pytest", "tests/system/test_smoke.py")
         with use_program_of(tree):
             plan = hivemind("init", "--dry-run", "--name", "one", "--address", "127.0.0.1", "--roles", "control,dns")
         assert plan.returncode == 0 and "rrl" not in plan.stdout, plan
@@ -99,7 +104,7 @@ def test_without_each_plugin():
         print("without", name, flush=True)
         with build_without(with_dependents(name)) as tree:
             check_settings_are_refused(tree, with_dependents(name))
-            run(tree, "tests/python.sh", "tests/system/test_smoke.py")
+            run(tree, sys.executable, "-m", "pytest", "tests/system/test_smoke.py")
 
 
 def test_missing_requirement_is_reported():
@@ -107,7 +112,3 @@ def test_missing_requirement_is_reported():
     with deleted(tree, "tsig", "modules/dns"):
         result = subprocess.run(["ninja", "-C", "build", "build.ninja"], cwd=tree, capture_output=True, text=True, check=False)
     assert result.returncode != 0 and 'requires plugin "tsig"' in result.stdout, result.stdout[-1000:]
-
-
-if __name__ == "__main__":
-    main()

@@ -7,12 +7,15 @@ import re
 import signal
 import subprocess
 
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, TXT, ask
-from rights import needs
 from test_dns_filters import WEB, Servers
 from test_events import ROOT
 from test_http import Api
+
+pytestmark = pytest.mark.plain
 
 DOC = (ROOT / "docs/develop/plugins.md").read_text()
 
@@ -369,9 +372,9 @@ def test_exports_with_an_unsupported_abi():
         assert "hm_admin of module future has ABI 9998" in done.stdout, done
 
 
+@pytest.mark.needs("ptrace")
 def test_no_libraries_of_other_roles_are_loaded():
     """A control node loads the control side of every module, but not the libraries that only the roles need."""
-    needs("ptrace")
     libraries = re.compile(r"lib(?:gnutls|sqlite3|ldns|ssl|crypto|microhttpd|urcu)[-.]")
     with Cluster() as cluster:
         ports = free_ports(2)
@@ -544,7 +547,3 @@ def test_an_invalid_record_of_a_dns_backend_is_logged():
             assert ask(server, name, A) == (SERVFAIL, [])
         assert node.stop() == 0
         assert node.log.read_text().count(event) < 10
-
-
-if __name__ == "__main__":
-    main()

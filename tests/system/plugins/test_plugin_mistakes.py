@@ -5,9 +5,13 @@ its third-party plugins nor reject them."""
 import json
 import subprocess
 
-from cluster import BUILD, Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import BUILD, Cluster, free_ports, hivemind, until
 from paths import ROOT
 from test_http import Api
+
+pytestmark = pytest.mark.plain
 
 ROLE = """#include <hivemind/http.h>
 #include <hivemind/module.h>
@@ -95,7 +99,3 @@ def test_inspection_runs_no_dns_filter():
             assert not marker.exists() and "was not loaded" in done.stdout + done.stderr, done
         done = hivemind("check-config", "--modules", node.file)
         assert marker.exists() and done.returncode == 2 and "not a DNS filter" in done.stderr, done
-
-
-if __name__ == "__main__":
-    main()

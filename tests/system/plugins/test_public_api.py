@@ -8,7 +8,9 @@ import shutil
 import subprocess
 import tempfile
 
-from cluster import BUILD, main
+import pytest
+
+from cluster import BUILD
 from paths import ROOT
 
 PLUGINS = ["autoscaler", "dc", "store", "vip"]
@@ -53,6 +55,8 @@ def find_violations(name, target):
         return find_compile_errors(stage, sources) + ([f"{name}.so uses private symbols: {' '.join(private)}"] if private else [])
 
 
+@pytest.mark.quick
+@pytest.mark.sanitized
 def test_plugins_use_only_the_public_api():
     targets = {target["name"]: target for target in read_introspection("targets")}
     built = [name for name in PLUGINS if f"hm_module_{name}" in targets]
@@ -61,6 +65,8 @@ def test_plugins_use_only_the_public_api():
     assert not violations, "\n" + "\n".join(violations)
 
 
+# Needs g++, which the quick tier does not install.
+@pytest.mark.plain
 def test_headers_compile_as_cpp():
     with tempfile.TemporaryDirectory() as directory:
         stage = pathlib.Path(directory)
@@ -69,6 +75,8 @@ def test_headers_compile_as_cpp():
         subprocess.run(["g++", "-Iinclude", "-fsyntax-only", "-x", "c++", "-"], input=includes, cwd=stage, text=True, check=True)
 
 
+@pytest.mark.quick
+@pytest.mark.sanitized
 def test_private_uses_are_detected():
     with tempfile.TemporaryDirectory() as directory:
         stage = pathlib.Path(directory)
@@ -79,7 +87,3 @@ def test_private_uses_are_detected():
                                         "void *get_state(struct hm_module_ctx *ctx) { return hm_private(hm_module_state(ctx)); }\n")
         subprocess.run(["cc", *FLAGS, "-shared", "-fPIC", "symbol.c", "-o", "symbol.so"], cwd=stage, check=True)
         assert find_private_symbols(stage, stage / "symbol.so") == ["hm_private"]
-
-
-if __name__ == "__main__":
-    main()

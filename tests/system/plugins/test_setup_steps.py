@@ -1,10 +1,14 @@
 #!/usr/bin/env python3
 """`hivemind init` runs the setup steps of a third-party role (role_guard.c)."""
 
+import pytest
+
 import installed
 import machine
-from cluster import Cluster, main
+from cluster import Cluster
 from test_admin_hooks import build_guard
+
+pytestmark = [pytest.mark.plain, pytest.mark.machines]
 
 
 def test_setup_steps():
@@ -17,8 +21,3 @@ def test_setup_steps():
         done = one.run("GUARD_FILE=/etc/passwd hivemind init", check=False)
         assert done.returncode == 1 and "guard-file: the guard file exists" in done.stderr and "role=" not in done.stdout, done
         assert "role=1 word=default node=one" in one.run("hivemind init").stdout
-
-
-if __name__ == "__main__":
-    machine.enter()
-    main()

@@ -11,8 +11,12 @@ import signal
 import subprocess
 import tempfile
 
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, free_ports, main
+import pytest
+
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, free_ports
 from paths import ROOT
+
+pytestmark = pytest.mark.plain
 
 PAGE = (ROOT / "docs/develop/plugin-tutorial.md").read_text()
 BLOCK = re.compile(r"^(?:`([\w.]+)`[^\n]*:\n\n)?```(\w+)\n(.*?)^```", re.S | re.M)
@@ -70,7 +74,3 @@ def test_the_tutorial_works_as_written():
     for lines, text in zip(expected, output.split(SEPARATOR)[:-1], strict=True):
         for line in lines:
             assert re.search(rf"(?<!\w){re.escape(line)}(?!\w)", text), (line, text)
-
-
-if __name__ == "__main__":
-    main()

@@ -3,7 +3,7 @@
 import shutil
 import subprocess
 
-from cluster import ENVIRONMENT, HIVEMIND, free_ports, generate_keys, hivemind, main, until, write_token
+from cluster import ENVIRONMENT, HIVEMIND, free_ports, generate_keys, hivemind, until, write_token
 from secure import Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles
 
 WEB = "services: [{name: web, port: 8080}]\n"
@@ -154,6 +154,3 @@ def test_revoking_a_running_control_node_needs_confirmation():
         result = revoke("yes\n")
         assert result.returncode == 0 and "running control node" in result.stderr, result
         assert "Urgent" in result.stdout and "root key" in result.stdout and len(result.stdout.splitlines()) <= 6
-
-
-main()

@@ -7,16 +7,18 @@ import os
 import pathlib
 import re
 import resource
-import socket
 import time
+
+import pytest
 
 import dnsquery
 import dnsupdate
-from cluster import free_ports, hivemind, main, until
+from cluster import free_ports, hivemind, until
+from commands import ANSWER, Control, Refused, name, sized, varint
 from secure import Secure, done, voters
 from test_modules import build_intruder
 
-from commands import ANSWER, Control, Reader, Refused, name, sized, varint
+pytestmark = pytest.mark.slow
 
 WRITE, READ, REQUEST_DC, WRITE_LONG, LIST, SEND = range(101, 107)
 MEMBER = 2
@@ -306,7 +308,3 @@ def test_local_files_of_former_nginx_nodes_are_pruned():
             return [line for line in done(node, "events").splitlines() if "former-" in line and "a.conf" not in line]
         deleted = until("the oldest record is deleted", deletions, 30)
         assert len(deleted) == 1 and "former-0" in deleted[0], deleted
-
-
-if __name__ == "__main__":
-    main()

@@ -4,7 +4,7 @@ import shutil
 import signal
 import time
 
-from cluster import main, until
+from cluster import until
 from secure import Secure, done, said, voters
 
 
@@ -114,6 +114,3 @@ def test_images_of_different_ages_start_together():
         until("both have decided", lambda: all(node.logged("keeping the node ID") or (node.data / "quarantine-1").exists() for node in nodes[1:]))
         until("the log goes on", lambda: nodes[0].ask("log append a more").returncode == 0)
         assert "new" in done(nodes[0], "log read a")
-
-
-main()

@@ -8,11 +8,10 @@ import time
 import urllib.error
 import urllib.request
 
-from cluster import free_ports, main, until
+import commands
+from cluster import free_ports, until
 from secure import Secure, done
 from test_modules import build_intruder
-
-import commands
 
 
 def admit_liar(cluster, roles):
@@ -119,6 +118,3 @@ def test_hosts_get_as_much_time_at_a_store_as_others():
         with concurrent.futures.ThreadPoolExecutor(12) as pool:
             list(pool.map(repeat, [store, host] * 6))
         assert answered[:48].count(host) >= 15, answered[:48].count(host)
-
-
-main()

@@ -11,7 +11,7 @@ import struct
 from collections import namedtuple
 from pathlib import Path
 
-from cluster import main, until
+from cluster import until
 from secure import Secure, done, is_served
 
 SODIUM = ctypes.CDLL(ctypes.util.find_library("sodium"))
@@ -153,7 +153,3 @@ def test_a_revoked_node_removes_no_member():
         nodes = list(cluster.nodes.values())
         Attacker(revoked, bytes.fromhex((revoked.data / "node.key").read_text())).attack(nodes, nodes)
         expect_no_effect(cluster)
-
-
-if __name__ == "__main__":
-    main()

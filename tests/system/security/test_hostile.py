@@ -9,7 +9,6 @@ import selectors
 import signal
 import socket
 import struct
-import sys
 import threading
 
 import cluster as system
@@ -255,6 +254,3 @@ def test_torn_tail():
         system.until("it serves what it did",
                      lambda: node.ask("services", "web").returncode == 0)
         assert node.stop() == 0
-
-if __name__ == "__main__":
-    sys.exit(system.main())

@@ -1,4 +1,4 @@
-"""Revoking a DNS server must rotate the secret and the keys of signed zones. nginx_revoked.py tests the same for
+"""Revoking a DNS server must rotate the secret and the keys of signed zones. test_nginx_revoked.py tests the same for
 nginx."""
 
 import pathlib
@@ -7,11 +7,14 @@ import shutil
 import signal
 import tempfile
 
-from cluster import free_ports, hivemind, main, until
-from rights import needs
-from secure import Secure, done, refused, roles_of, set_roles
+import pytest
+
+from cluster import free_ports, hivemind, until
 from dns_validator import CLOCK_LIBRARY, ZONE, check, dig, unbound
+from secure import Secure, done, refused, roles_of, set_roles
 from test_modules import build_forger
+
+pytestmark = pytest.mark.full
 
 
 class Servers(Secure):
@@ -72,8 +75,8 @@ def test_what_no_node_reads_ends_with_the_revocation():
         assert "outside vhosts_allow" in said.stderr, said
 
 
+@pytest.mark.needs("unbound")
 def test_dns_server_is_revoked():
-    needs("unbound")
     with Servers() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         first, away, thief = cluster.begin(3)
         control, stolen, old = cluster.control, secrets(thief), keys(first)
@@ -275,7 +278,3 @@ def test_restore_from_before_the_revocation():
         assert "would disable DNSSEC" in told, told
         assert keys(new) == old
         done(server, "dns commit", ZONE)
-
-
-if __name__ == "__main__":
-    main()

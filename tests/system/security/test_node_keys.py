@@ -8,11 +8,13 @@ import shutil
 import signal
 import subprocess
 
-from cluster import BUILD, HIVEMIND, hivemind, main, until
-from secure import (Secure, allow_what_it_says, done, is_served, refused, said, set_roles,
-                    voters)
+import pytest
 
 import commands
+from cluster import BUILD, HIVEMIND, hivemind, until
+from secure import Secure, allow_what_it_says, done, is_served, refused, said, set_roles, voters
+
+pytestmark = pytest.mark.slow
 
 WEB = "services: [{name: web, port: 8080}]\n"
 
@@ -446,6 +448,3 @@ def test_a_host_leaves_space_for_commands_at_a_dns_server():
             for _ in range(60):
                 asker.ask_role("dns", server_id, served, b"9" * 15, 5000)
             assert b"too many commands" in asker.exactly(int.from_bytes(asker.exactly(4), "little"))
-
-
-main()

@@ -3,7 +3,7 @@
 import signal
 
 import dnsquery
-from cluster import hivemind, main, until
+from cluster import hivemind, until
 from secure import Secure, allow_what_it_says, done, is_served, said, set_roles
 
 SERVFAIL = 2
@@ -68,6 +68,3 @@ def test_a_role_that_came_after_the_backup_ends():
         until("it is restored", c1.start().is_healthy)
         server.start()
         until("it knows", lambda: server.logged("access to records withdrawn") and not (server.data / "state").exists())
-
-
-main()

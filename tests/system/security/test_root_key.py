@@ -8,9 +8,10 @@ import shutil
 import subprocess
 import textwrap
 
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from paths import ROOT
-from rights import needs
 from secure import done, is_served, set_roles, voters
 from test_recovery import Asker
 
@@ -188,8 +189,8 @@ def rotate_keys(control, host):
         run_commands(host, script)
 
 
+@pytest.mark.needs("mounts")
 def test_backups_from_before_key_rotations():
-    needs("mounts")
     with Machines() as cluster:
         control = cluster.init()
         host = cluster.join("h1", "host", control)
@@ -278,7 +279,3 @@ def test_compromised_control_node():
         assert first.members() == ["c1", "c2", "c4", "d1", "d2", "h1"]
         for asker in askers:
             asker.end()
-
-
-if __name__ == "__main__":
-    main()

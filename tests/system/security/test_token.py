@@ -12,9 +12,10 @@ import subprocess
 import termios
 import threading
 
-import places
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
-from rights import needs
+import pytest
+
+import namespaces
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 
 PORT = 9610
 RELAY, SILENT = "10.9.0.100", "10.9.0.101"
@@ -23,9 +24,9 @@ RELAY, SILENT = "10.9.0.100", "10.9.0.101"
 @contextlib.contextmanager
 def network():
     """c1 controls and answers DNS, h1 is a host; in the third place is no node yet."""
-    places.enter()
+    namespaces.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(3)
+        net = namespaces.Net(3)
         stack.callback(net.close)
         first, second, third = net.places
         texts = {"c1": ("control, dns", "control: {bootstrap: true}\ndns: {listen: "
@@ -64,6 +65,7 @@ def refused(place, token, name, why):
     return done.returncode
 
 
+@pytest.mark.namespaces("net")
 def test_any_member_gives_the_key():
     with network() as there:
         if not there:
@@ -104,9 +106,10 @@ def test_any_member_gives_the_key():
         assert cluster.key.read_text()[:64] not in log
 
 
+@pytest.mark.needs("root", "mounts")
+@pytest.mark.namespaces("net")
 def test_join_reports_a_replaced_machine():
     """Also covers both spellings of --roles."""
-    needs("root", "mounts")
     with network() as (cluster, _, machine):
         def enroll_new_machine(roles_option):
             script = 'mount -t tmpfs none /etc && mount -t tmpfs none /run && exec "$@"'
@@ -122,9 +125,9 @@ def test_join_reports_a_replaced_machine():
         assert warning in enroll_new_machine("--roles")
 
 
+@pytest.mark.needs("root")
 def test_token_is_typed():
     """`join -` asks for the token on a terminal, and shows nothing of it, but what comes after an interruption."""
-    needs("root")
     ours, theirs = pty.openpty()
     with subprocess.Popen([HIVEMIND, "join", "-"], env=ENVIRONMENT, stdin=theirs, stderr=theirs) as joins:
         until("it is hidden", lambda: not termios.tcgetattr(ours)[3] & termios.ECHO)
@@ -145,6 +148,7 @@ def test_token_is_typed():
     assert joins.returncode > 0 and b"join token" in said and b"secret" not in said, said
 
 
+@pytest.mark.namespaces("net")
 def test_only_its_owner_makes_one():
     with network() as there:
         if not there:
@@ -195,6 +199,7 @@ class Relay(threading.Thread):
                     self.socket.sendto(data, asker)
 
 
+@pytest.mark.namespaces("net")
 def test_man_in_the_middle():
     with network() as there:
         if not there:
@@ -229,6 +234,7 @@ def test_man_in_the_middle():
         relay.socket.close()
 
 
+@pytest.mark.namespaces("net")
 def test_no_reply():
     with network() as there:
         if not there:
@@ -239,7 +245,7 @@ def test_no_reply():
         assert refused(machine, code, "new-1", "append a member's address") == 2
         net.add(f"{SILENT}/24")
         with contextlib.ExitStack() as stack:
-            places.cover(stack, cluster.dir, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
+            namespaces.cover(stack, cluster.dir, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
             assert refused(machine, f"{code}@nowhere.invalid", "new-1", "cannot resolve") == 2
             for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
                 quiet = stack.enter_context(socket.socket(socket.AF_INET, kind))
@@ -313,7 +319,3 @@ services: [{name: mail, port: 25, tags: [own-address=127.0.0.9]}, {name: shop, p
         assert lines() == wanted and "health checks from the configuration" in like(), like()
         quiet.kill()
         until("the limit is named", lambda: "cannot find any services of h1" in like())
-
-
-if __name__ == "__main__":
-    main()

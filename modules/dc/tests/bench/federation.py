@@ -19,10 +19,10 @@ options = parser.parse_args()
 os.environ["HIVEMIND_BUILD"] = options.build
 
 import dnsquery
-import places
+import namespaces
 from cluster import until
 from figures import Figures
-from test_federation import says, site, three
+from federation_cluster import says, site, three
 
 
 @contextlib.contextmanager
@@ -72,7 +72,7 @@ def measure_name():
 
 def measure_gdnsd():
     with contextlib.ExitStack() as stack:
-        net = places.Net(2)
+        net = namespaces.Net(2)
         stack.callback(net.close)
         net.add("10.9.0.254/24")
         folder = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hm-gdnsd-")))
@@ -94,7 +94,7 @@ def measure_gdnsd():
 
 
 def main():
-    barred = places.enter()
+    barred = namespaces.enter()
     if barred:
         sys.exit(f"bench federation: cannot create network namespaces ({barred}); run the benchmark as root")
     figures = Figures()

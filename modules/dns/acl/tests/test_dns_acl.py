@@ -3,7 +3,7 @@
 import socket
 import time
 
-from cluster import Cluster, main, until
+from cluster import Cluster, until
 from dnsquery import A, NOERROR, REFUSED, ask, query, send
 from test_dns_filters import Servers, WEB
 
@@ -32,7 +32,3 @@ def test_acl():
         until("dropped now", lambda: send(server, query(WEB, A), timeout=0.2, source="127.0.0.5") is None)
         assert ask(server, WEB, A, source="127.0.0.3")[0] == NOERROR
         assert int(one.nodes[0].facts()["dns.filter_dropped"]) > 0
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
 """Tests the filter `chaos` with real packets."""
 
-from cluster import Cluster, main
+from cluster import Cluster
 from dnsquery import NOERROR, REFUSED, TXT, query, read, send
 from test_dns_filters import CHAOS, Servers
 
@@ -16,7 +16,3 @@ def test_the_answering_server():
         assert chaos("version.bind") == chaos("version.server") == (NOERROR, [b"none of yours"])
         assert chaos("HOSTNAME.bind") == chaos("id.server") == (NOERROR, [b"d1"])
         assert chaos("authors.bind") == chaos("version.bind", second) == (REFUSED, [])
-
-
-if __name__ == "__main__":
-    main()

@@ -1,7 +1,3 @@
 unit_tests += [
   ['dnssec_rollover', files('test_dnssec_rollover.c'), [dns_fixture]],
 ]
-
-system_tests += [
-  {'name': 'dnssec', 'script': files('test_dnssec.py')},
-]

@@ -9,13 +9,16 @@ import subprocess
 import tempfile
 import time
 
+import pytest
+
 import cluster as system
 from cluster import Cluster, free_ports, until
 from dns_validator import CLOCK_LIBRARY, check, dig, unbound
 from dnsquery import serial, serial_after_start
-from rights import needs
 from test_dns_records import QUERIES, RECORDS, ZONE
 from test_forward import PATH
+
+pytestmark = pytest.mark.needs("dig")
 
 
 def start(cluster, *more, env=None, dnssec="{}", transfer=True):
@@ -47,9 +50,9 @@ def is_elsewhere(name):
     return re.search(r"(^|\.)(lab|branch)$", name) or name == "intolab"
 
 
+@pytest.mark.needs("unbound")
 def test_unbound_validates_the_zone():
     """The same questions as to the zone without signatures: each answer, and each proof that there is none."""
-    needs("unbound")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster)
         (cluster.dir / "zone").write_text(RECORDS)
@@ -90,9 +93,9 @@ def follow(records, changes):
     return records
 
 
+@pytest.mark.needs("ldns-verify-zone")
 def test_secondaries_get_signatures():
     """The zone that they get is good by itself, and remains so by differences."""
-    needs("ldns-verify-zone")
     with Cluster() as cluster:
         node, server, _ = start(cluster)
         serial_after_start(server, ZONE)
@@ -115,9 +118,9 @@ def test_secondaries_get_signatures():
         assert done.returncode == 0, (done.stdout, done.stderr, after)
 
 
+@pytest.mark.needs("unbound")
 def test_zones_below():
     """The chain of trust leads into a signed zone below; one that is not signed is known to be so."""
-    needs("unbound")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster, f"{{name: safe.{ZONE}, dnssec: {{}}}}", f"{{name: open.{ZONE}}}")
         until("the other has a key", lambda: node.ask("dns ds", f"safe.{ZONE}").stdout)
@@ -142,10 +145,10 @@ def test_zones_below():
             resolver.stop()
 
 
+@pytest.mark.needs("unbound")
 def test_another_key():
     """Keys are replaced: by a command, and by their age in a zone whose parent is signed here, too. Time is made to pass,
     and all that unbound asks meanwhile is proved."""
-    needs("unbound")
     below = f"safe.{ZONE}"
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         clock = cluster.dir / "clock"
@@ -187,9 +190,9 @@ def test_another_key():
             resolver.stop()
 
 
+@pytest.mark.needs("unbound")
 def test_key_of_another_operator():
     """It stands beside the zone's own for everybody, and what the own key signs is proved with either of them there."""
-    needs("unbound")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster)
         other = "256 3 15 l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4="
@@ -212,9 +215,9 @@ def test_key_of_another_operator():
         until("the own one is left", lambda: keys() == keys("+dnssec") == [own])
 
 
+@pytest.mark.needs("unbound")
 def test_key_of_another_server():
     """A signed zone moves here with its key, so that the DS record at its parent stays good."""
-    needs("unbound")
     program = shutil.which("dnssec-keygen", path=PATH)
     if not program:
         return
@@ -316,10 +319,10 @@ def test_doctor_queries_the_parent():
         assert look() == ("", "")
 
 
+@pytest.mark.needs("unbound", "delv")
 def test_compact_denial():
     """Validators believe that names are not there, and nobody learns which ones are. A flood of such questions is
     sent to TCP."""
-    needs("unbound", "delv")
     settings = "{denial: compact}"
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster, f"{{name: open.{ZONE}}}", dnssec=settings, transfer=False)
@@ -366,9 +369,9 @@ def delv(server, ds, name, kind):
     return done.stdout
 
 
+@pytest.mark.needs("ptrace")
 def test_a_library_for_p256_alone():
     """Ed25519 needs no GnuTLS, which takes some MiB."""
-    needs("ptrace")
     for dnssec in "{}", "{algorithm: ecdsap256sha256}":
         with Cluster() as cluster:
             node, _, _ = start(cluster, dnssec=dnssec)
@@ -376,9 +379,9 @@ def test_a_library_for_p256_alone():
             assert loaded == ("ecdsa" in dnssec), dnssec
 
 
+@pytest.mark.needs("unbound", "delv")
 def test_p256():
     """A zone with an ECDSA key is believed, too. Its algorithm changes by a time without a DS record alone."""
-    needs("unbound", "delv")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
         node, server, ds = start(cluster, dnssec="{algorithm: ecdsap256sha256}")
         assert ds.split()[4] == "13", ds
@@ -496,8 +499,3 @@ def test_lost_keys():
         until("that is believed", lambda: node.ask("dns rollover", ZONE, "--lost", "--yes").returncode == 0)
         until("there is another key", lambda: node.ask("dns ds", ZONE).stdout.strip() not in ("", ds))
         until("it signs", lambda: len(signatures(server[1], "ns1", "A")) == 2)
-
-
-if __name__ == "__main__":
-    needs("dig")
-    system.main()

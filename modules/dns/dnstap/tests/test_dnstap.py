@@ -8,11 +8,14 @@ import socket
 import struct
 import subprocess
 
-from cluster import DEADLINE_S, Cluster, free_ports, main, until
+import pytest
+
+from cluster import DEADLINE_S, Cluster, free_ports, until
 from dnsquery import A, NOERROR, NXDOMAIN, ask
-from rights import needs
 from test_dns_filters import WEB, Servers
 from test_forward import PATH
+
+pytestmark = pytest.mark.needs("fstrm_capture", "dnstap-ldns")
 
 CONTENT = b"protobuf:dnstap.Dnstap"
 ACCEPT, READY = 1, 4
@@ -107,8 +110,3 @@ def test_receivers_at_fault():
                 return node.logged("dnstap messages lost")
             until("messages are lost", lost, 60)
             assert node.stop() == 0
-
-
-if __name__ == "__main__":
-    needs("fstrm_capture", "dnstap-ldns")
-    main()

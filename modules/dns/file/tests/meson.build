@@ -3,8 +3,4 @@ unit_tests += [
   ['dns_file_sources', files('test_dns_file_sources.c'), [dns_node]],
 ]
 
-system_tests += [
-  {'name': 'dns_files', 'script': files('test_dns_files.py')},
-]
-
 fuzzers += [['zone_file', files('fuzz_zone_file.c'), []]]

@@ -234,7 +234,3 @@ def test_one_broken_file():
         done = node.ask("announce", "a", 80)  # a name of the file
         assert "a.good.internal has static A records" in done.stderr, done
         assert node.logged('reason="a.good.internal is a service of the cluster'), "and not: added records are no source"
-
-
-if __name__ == "__main__":
-    system.main()

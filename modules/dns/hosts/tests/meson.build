@@ -1,4 +1,3 @@
 if 'dns/hosts' in loadable_dns_plugins # -Dmodules can omit the plugin
   unit_tests += [['hosts_table', files('test_hosts_table.c'), [module_dependency['hosts']]]]
-  system_tests += [{'name': 'hosts', 'script': files('test_hosts.py')}]
 endif

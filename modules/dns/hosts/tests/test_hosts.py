@@ -4,8 +4,12 @@ import ipaddress
 import os
 import threading
 
-from cluster import Cluster, free_ports, hivemind, main, until
+import pytest
+
+from cluster import BUILD, Cluster, free_ports, hivemind, until
 from dnsquery import A, AAAA, NOERROR, NXDOMAIN, REFUSED, SOA, TXT, ask, query, read, send
+
+pytestmark = pytest.mark.skipif(not (BUILD / "modules" / "hosts.so").exists(), reason="-Dmodules omits the plugin")
 
 PTR = 12
 NAS = "nas.lab.corp.internal"
@@ -112,7 +116,3 @@ def test_reload_while_answering():
         assert ask(server, NAS, A) == (NOERROR, [address("10.0.0.3")])
         checked = hivemind("check-config", node.file)
         assert checked.returncode == 2 and "cannot load the hosts file" in checked.stderr, checked
-
-
-if __name__ == "__main__":
-    main()

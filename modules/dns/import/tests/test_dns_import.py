@@ -5,17 +5,18 @@ import shutil
 import subprocess
 import tempfile
 
+import pytest
+
 import cluster as system
 from cluster import Cluster, free_ports, until
 from dnsquery import A, NOERROR, NXDOMAIN, ask, serial
-from rights import needs, skip
 from test_dns_files import FILE, QUERIES, RARE, write_files
 from test_dns_records import RECORDS, ZONE, Nsd, dig, simplified, start
 from test_forward import PATH
 
 
+@pytest.mark.needs("nsd")
 def test_import_answers_as_nsd():
-    needs("nsd")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-nsd-") as folder:
         directory = pathlib.Path(folder)
         (node,), (server,) = start(cluster)
@@ -36,9 +37,9 @@ def test_import_answers_as_nsd():
             nsd.stop()
 
 
+@pytest.mark.needs("nsd")
 def test_import_by_transfer():
     """From a server that allows it; one that does not is understood."""
-    needs("nsd")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-nsd-") as folder:
         directory = pathlib.Path(folder)
         (node,), (server,) = start(cluster)
@@ -137,7 +138,7 @@ def test_export_is_loaded():
     checkers = [[tool, *options, ZONE] for tool, *options in (["named-checkzone"], ["nsd-checkzone"], ["kzonecheck", "-o"])
                 if shutil.which(tool, path=PATH)]
     if not checkers:
-        skip("there is none")
+        pytest.skip("there is none")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-zone-") as folder:
         (node,), _ = start(cluster)
         path = pathlib.Path(folder) / "exported"
@@ -232,7 +233,3 @@ def test_warning_for_records_that_leave_the_zone():
         assert not warns("dns import", path, ZONE, "--dry-run")
         path.write_text("$TTL 1h\nshop CNAME shop.example.\n")
         assert warns("dns import", path, ZONE)
-
-
-if __name__ == "__main__":
-    system.main()

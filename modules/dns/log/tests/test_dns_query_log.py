@@ -4,7 +4,7 @@ import contextlib
 import re
 import socket
 
-from cluster import Cluster, main, until
+from cluster import Cluster, until
 from dnsquery import A, NXDOMAIN, TXT, ask, query, send
 from test_dns_filters import Servers, WEB
 
@@ -50,7 +50,3 @@ def test_log_reports_what_was_sent():
                 answers = re.findall(r'name="n\d+\.corp.* answer=(\S+) records=0 ', log.read_text())
                 return len(answers) == 100 and {answer: answers.count(answer) for answer in set(answers)}
             assert until("all are logged", logged) == sent
-
-
-if __name__ == "__main__":
-    main()

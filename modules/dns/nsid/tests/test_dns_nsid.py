@@ -1,6 +1,6 @@
 """Tests the filter `nsid` with real packets."""
 
-from cluster import Cluster, main
+from cluster import Cluster
 from dnsquery import A, options, query, send
 from test_dns_filters import NSID, Servers, WEB
 
@@ -11,7 +11,3 @@ def test_nsid():
         assert [options(send(server, query(WEB, A, options={NSID: b""}))) for server in one.servers] == [
             {NSID: b"d1"}, {NSID: b"other"}]
         assert options(send(one.servers[0], query(WEB, A, options={}))) == {}
-
-
-if __name__ == "__main__":
-    main()

@@ -1,6 +1,6 @@
 """Tests the filter `rrl` with real packets, together with `cookies`."""
 
-from cluster import Cluster, main, until
+from cluster import Cluster, until
 from dnsquery import A, FORMERR, NOERROR, ask, options, query, send
 from test_dns_filters import COOKIE, NSID, Servers, WEB, flood
 
@@ -34,7 +34,3 @@ def test_rrl_and_cookies():
             return reply and options(reply).get(COOKIE)
         _, replies = flood(server, query(WEB, A, options={COOKIE: until("a cookie", own_cookie)}), 200)
         assert len(replies) == 200 and not any(reply[2] & 2 for reply in replies)
-
-
-if __name__ == "__main__":
-    main()

@@ -3,8 +3,4 @@ unit_tests += [
   ['dns_primaries', files('test_dns_primaries.c'), [dns_node]],
 ]
 
-system_tests += [
-  {'name': 'secondary', 'script': files('test_secondary.py')},
-]
-
 fuzzers += [['axfr', files('fuzz_axfr.c'), []]]

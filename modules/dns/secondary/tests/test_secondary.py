@@ -14,12 +14,12 @@ import tempfile
 
 import cluster as system
 from cluster import Cluster, free_ports, until
-from dnsquery import A, NOERROR, SERVFAIL, SOA, ask, query, send, serial
-from rights import needs
-from test_dns_records import ZONE, dig
-from dns_validator import CLOCK_LIBRARY, check, dig as dig_answer, unbound
-from test_forward import PATH
 from dns_transfer_client import transferred
+from dns_validator import CLOCK_LIBRARY, check, dig as dig_answer, unbound
+from dnsquery import A, NOERROR, SERVFAIL, SOA, ask, query, send, serial
+from requirements import require
+from test_dns_records import ZONE, dig
+from test_forward import PATH
 
 KEY = "ns2"
 RECORDS = """
@@ -206,7 +206,7 @@ def simplified(reply):
 
 @contextlib.contextmanager
 def running(primary, *arguments, **options):
-    needs(primary.program)
+    require(primary.program)
     with tempfile.TemporaryDirectory(prefix="hm-primary-") as folder:
         server = primary(pathlib.Path(folder), *arguments, **options)
         try:
@@ -533,7 +533,3 @@ def test_settings():
             path.write_text(f"key_file: {cluster.key}\nname: n1\nroles: [dns]\ndns: {{zones: [{{name: {ZONE}, {zone}}}]}}\n")
             done = system.hivemind("check-config", path)
             assert (done.returncode == 0) == (not told) and told in done.stdout + done.stderr, (zone, done)
-
-
-if __name__ == "__main__":
-    system.main()

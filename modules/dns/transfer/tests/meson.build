@@ -3,7 +3,3 @@ unit_tests += [
   ['dns_transfer', files('test_dns_transfer.c'), [dns_fixture]],
   ['dns_outgoing_transfers', files('test_dns_outgoing_transfers.c'), [dns_node]],
 ]
-
-system_tests += [
-  {'name': 'transfer', 'script': files('test_transfer.py')},
-]

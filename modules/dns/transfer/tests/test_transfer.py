@@ -18,7 +18,7 @@ from cluster import Cluster, free_ports, until
 from dns_transfer_client import ZONE, transferred
 from dnsquery import REFUSED, SOA, ask, serial, serial_after_start
 from paths import ROOT
-from rights import needs
+from requirements import require
 from test_forward import PATH
 
 MANUAL = ROOT / "docs" / "how-to" / "zone-transfers.md"
@@ -230,7 +230,7 @@ def change(node, number):
 def test_secondaries():
     """After each change they have our records, by IXFR; after a start a server may give each the whole zone once."""
     kinds = [Nsd, Knot, Bind, PowerDns]
-    needs(*[kind.program for kind in kinds])
+    require(*[kind.program for kind in kinds])
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         ports = free_ports(len(kinds))
         primaries = Primaries(cluster, ports)
@@ -277,8 +277,8 @@ def test_access_control():
         primaries = Primaries(cluster, [], count=1)
         (node,), port, key = primaries.nodes, primaries.port, primaries.key
 
-        def take(*ask, signed=True):
-            return transferred(port, "127.0.0.11", key if signed else None, ask)
+        def take(*question, signed=True):
+            return transferred(port, "127.0.0.11", key if signed else None, question)
 
         whole = until("the zone is there", lambda: take(ZONE, "AXFR"))
         assert not take(ZONE, "AXFR", signed=False)
@@ -469,7 +469,3 @@ def test_after_a_standstill():
         node.signal(signal.SIGCONT)
         until("it is back", lambda: "d1" in first.members())
         until("it is transferred again", lambda: transferred(dns), seconds=8)
-
-
-if __name__ == "__main__":
-    system.main()

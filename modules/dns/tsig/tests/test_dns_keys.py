@@ -6,10 +6,13 @@ import json
 import shutil
 import subprocess
 
+import pytest
+
 import cluster as system
 from cluster import Cluster, until
 from dns_key_cluster import Servers, add
-from rights import needs
+
+pytestmark = pytest.mark.needs("dig")
 
 
 def replace(node, secret=None):
@@ -142,8 +145,3 @@ def test_all_servers_are_replaced():
         another = servers.add()
         until("another one has the secret", lambda: servers.accepts(another, key))
         assert node.ask("leave").returncode == 0
-
-
-if __name__ == "__main__":
-    needs("dig")
-    system.main()

@@ -10,6 +10,8 @@ import struct
 import subprocess
 import tempfile
 
+import pytest
+
 import cluster as system
 import dnsquery
 import dnsupdate
@@ -18,8 +20,9 @@ from dns_key_cluster import ZONE
 from dns_update_cluster import Updated
 from dnsquery import A, NS, SOA, TXT
 from dnsupdate import ANY, IN, NONE, record, wire
-from rights import needs
 from test_forward import PATH
+
+pytestmark = pytest.mark.needs("dig", "nsupdate", "knsupdate")
 
 
 def test_clients_update_any_server():
@@ -428,9 +431,9 @@ def answered(server, name, kind):
     return dnsupdate.CODES[reply[3] & 15], sorted(records, key=str)
 
 
+@pytest.mark.needs("knotd", "named")
 def test_as_bind_and_knot_do():
     """Every difference is mended or explained."""
-    needs("knotd", "named")
     with Cluster() as cluster, tempfile.TemporaryDirectory(prefix="hm-peers-") as directory, \
             contextlib.ExitStack() as stack:
         servers = Updated(cluster, 1)
@@ -460,8 +463,3 @@ def test_as_bind_and_knot_do():
             wrong.extend(f"{what}: {codes}" for peer in peers.servers
                          if (codes["ours"] != codes[peer]) != (peer in EXPLAINED.get(what, {})))
         assert not wrong, "\n".join(wrong)
-
-
-if __name__ == "__main__":
-    needs("dig", "nsupdate", "knsupdate")
-    system.main()

@@ -18,7 +18,7 @@ import time
 BUILD = pathlib.Path("build").resolve()
 os.environ.setdefault("HIVEMIND_BUILD", str(BUILD))
 
-import places
+import namespaces
 import test_store as store
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, until
 from demo import Failed
@@ -114,9 +114,9 @@ def has(node, key):
 
 
 def partition(figures):
-    places.enter()
+    namespaces.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        net = places.Net(3)
+        net = namespaces.Net(3)
         stack.callback(net.close)
         nodes, took = store.three(cluster, net), []
         store.run(nodes[0], "create", "blog")
@@ -177,7 +177,7 @@ def main():
     parser.add_argument("--redis", metavar="PROGRAM", help="also measure this redis-server (7.2 or later), waiting until "
                         "each write is on two disks; Redis confirms this to a single writer only once per second")
     options = parser.parse_args()
-    places.enter()
+    namespaces.enter()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     tempfile.tempdir = tempfile.mkdtemp(prefix="bench-store-", dir=BUILD)
     figures, busy, sides = Figures(), busy_percent(), []

@@ -19,7 +19,7 @@ parser.add_argument("--build", default="build", help="build directory")
 options = parser.parse_args()
 os.environ["HIVEMIND_BUILD"] = options.build
 
-import places
+import namespaces
 from cluster import Cluster, until
 from figures import Figures
 from test_vip import VIP, Observer, begin, holder
@@ -56,7 +56,7 @@ class Hivemind:
 
 class Keepalived:
     def __init__(self, stack):
-        self.net = places.Net(3)
+        self.net = namespaces.Net(3)
         stack.callback(self.net.close)
         self.dir = pathlib.Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="hm-keepalived-")))
         self.processes = {}
@@ -138,7 +138,7 @@ def measure(kind):
 
 
 def main():
-    barred = places.enter()
+    barred = namespaces.enter()
     if barred:
         sys.exit(f"bench vip: cannot create network namespaces ({barred}); run the benchmark as root")
     ours, theirs = measure(Hivemind), measure(Keepalived)

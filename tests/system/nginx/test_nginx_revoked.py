@@ -1,25 +1,28 @@
-"""Revoking an nginx machine must rotate the secret, the ACME account and the certificates.
-
-Usage: nginx_revoked.py ngx_hivemind.so"""
+"""Revoking an nginx machine must rotate the secret, the ACME account and the certificates."""
 
 import contextlib
 import os
 import re
 import shutil
 import subprocess
-import sys
 
+import pytest
+
+import commands
 import nginx_https
-import places
-import rights
 from cluster import hivemind, until
 from nginx import CONFIG, Nginx, free_ports, start_backend
-from nginx_acme import PROOF, Authority
 from nginx_https import SERVERS, visit
 from secure import Secure, done
 from test_compromised_roles import WRITE, admit_puppet
+from test_nginx_acme import PROOF, Authority
 
-import commands
+pytestmark = [
+    pytest.mark.full,
+    pytest.mark.plain,
+    pytest.mark.namespaces("net"),
+    pytest.mark.needs("nginx_module", "pebble", "uacme", "nft"),
+]
 
 ASK_SECRET = 1
 SITES = "shop.example", "own.example"
@@ -45,6 +48,28 @@ def add_nginx(cluster, stack, name, more=""):
     nginx.start()
     stack.callback(nginx.stop)
     return nginx
+
+
+@pytest.fixture(scope="module", autouse=True)
+def private_directories():
+    for directory in "/run", "/dev/shm":
+        subprocess.run(["mount", "-t", "tmpfs", "none", directory], check=True)
+
+
+@pytest.fixture
+def cluster():
+    with Secure() as cluster:
+        yield cluster
+        for node in cluster.nodes.values():  # pytest shows this output if the test has failed
+            if node.log.exists():
+                print(f"---- {node.name}", node.log.read_text()[-6000:], sep="\n")
+
+
+@pytest.fixture
+def stack(cluster):
+    """Cleanup actions that run before the cluster is removed."""
+    with contextlib.ExitStack() as stack:
+        yield stack
 
 
 def test_nginx_is_revoked(cluster, stack):
@@ -172,23 +197,3 @@ def test_many_are_newer_than_an_image(cluster, stack):
     (cluster.dir / "image").rename(control.data)
     control.start()
     until("the offline token admits every instance again", lambda: len(control.members()) == 25, 150)
-
-
-def main():
-    try:
-        rights.needs("mounts", "pebble", "uacme", "nft")
-        places.enter()
-    except rights.Skipped:
-        sys.exit(77)
-    for private in "/run", "/dev/shm":
-        subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
-    for test in (test_the_thief_deletes_records, test_no_other_name_of_the_role_gets_its_secret,
-                 test_each_one_notices_it, test_many_are_newer_than_an_image,
-                 test_nginx_is_revoked):
-        with Secure() as cluster, contextlib.ExitStack() as stack:
-            test(cluster, stack)
-        print("ok", test.__name__[5:])
-
-
-if __name__ == "__main__":
-    main()

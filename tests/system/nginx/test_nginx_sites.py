@@ -1,15 +1,14 @@
-"""Tests what untrusted clients can do to the sites behind nginx. Usage: nginx_sites.py MODULE.so, the module with the
-line feeder, as in nginx.py."""
+"""Tests what untrusted clients can do to the sites behind nginx."""
 
-import os
-import shutil
 import socket
 import ssl
 import subprocess
-import sys
-import tempfile
 
-from nginx import CERTIFICATE, CONFIG, DEADLINE_S, Nginx, endpoint, expect, free_ports, start_backend
+import pytest
+
+from nginx import CERTIFICATE, CONFIG, DEADLINE_S, LINE_MODULE, endpoint, expect, free_ports, start_backend, temporary_nginx
+
+pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 SERVERS = """
     proxy_cache_path %(dir)s/cache keys_zone=pages:1m;
@@ -42,6 +41,24 @@ SERVERS = """
         location /site-key { proxy_pass http://sites; proxy_cache_key $scheme://$host$request_uri; }
     }
 """
+
+
+@pytest.fixture(scope="module")
+def ports():
+    return [start_backend() for _ in range(2)]
+
+
+@pytest.fixture
+def nginx():
+    with temporary_nginx(LINE_MODULE) as nginx:
+        nginx.values["https"], = free_ports(1)
+        (nginx.dir / "member.pem").write_text(CERTIFICATE)
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=stranger", "-days", "9",
+                        "-keyout", nginx.dir / "foreign.key", "-out", nginx.dir / "foreign.crt"], check=True,
+                       stderr=subprocess.DEVNULL)
+        nginx.write(CONFIG.rstrip()[:-1] + SERVERS + "}\n")
+        nginx.start()
+        yield nginx
 
 
 def test_marks(nginx, ports):
@@ -104,31 +121,3 @@ def test_sites_with_certificates(nginx, ports):
             expect(visit(stranger, name, "shop.example")[0], 421, "a site by its Host header alone")
             code, _ = visit(stranger, "shop.example", "shop.example", session)
             assert code in (0, 400, 421), f"a session that began under the name {name}: {code}"
-
-
-def main():
-    directory = tempfile.mkdtemp(prefix="hm-nginx-")
-    os.chmod(directory, 0o755)
-    nginx = Nginx(directory)
-    nginx.values["https"], = free_ports(1)
-    (nginx.dir / "member.pem").write_text(CERTIFICATE)
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=stranger", "-days", "9",
-                    "-keyout", nginx.dir / "foreign.key", "-out", nginx.dir / "foreign.crt"], check=True,
-                   stderr=subprocess.DEVNULL)
-    nginx.write(CONFIG.rstrip()[:-1] + SERVERS + "}\n")
-    ports = [start_backend() for _ in range(2)]
-    try:
-        nginx.start()
-        for test in test_marks, test_cached_sites, test_sites_with_certificates:
-            test(nginx, ports)
-            print("ok", test.__name__[5:], flush=True)
-    except BaseException:
-        print(nginx.log()[-6000:], file=sys.stderr)
-        raise
-    finally:
-        nginx.stop()
-        shutil.rmtree(directory)
-
-
-if __name__ == "__main__":
-    main()

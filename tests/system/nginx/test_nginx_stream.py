@@ -1,24 +1,23 @@
-"""Tests `stream` upstreams, and close=failing in both `stream` and `http`. Usage: nginx_stream.py MODULE.so
-STREAM.so, the module with the line feeder, as in nginx.py, and the stream module."""
+"""Tests `stream` upstreams, and close=failing in both `stream` and `http`."""
 
 import contextlib
 import os
 import pathlib
 import re
-import signal
 import socket
 import socketserver
 import ssl
 import subprocess
-import sys
-import tempfile
 import threading
 
-from nginx import (CONFIG, DEADLINE_S, MODULE, Nginx, TlsServer, alive, endpoint, expect, free_ports, reload,
-                   until)
-from paths import ROOT
+import pytest
 
-STREAM = os.path.abspath(sys.argv[2])
+from nginx import CONFIG, DEADLINE_S, LINE_MODULE, TlsServer, endpoint, expect, free_ports, reload, temporary_nginx, until
+from paths import BUILD, ROOT
+
+pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
+
+STREAM = BUILD / "nginx" / "ngx_stream_hivemind.so"
 NGINX_STREAM = "/usr/lib/nginx/modules/ngx_stream_module.so"
 LOAD = f"load_module {NGINX_STREAM}; load_module %(module)s; load_module {STREAM};"
 DOORS = "plain", "closing", "limited", "clock", "named", "tls", "udp", "site", "syslog"
@@ -121,7 +120,26 @@ def db(port, state="passing"):
     return endpoint(port, "db", state=state)
 
 
-def test_refusals(nginx):
+@pytest.fixture
+def stopped_nginx():
+    if not os.path.exists(NGINX_STREAM):
+        pytest.skip("libnginx-mod-stream is not installed")
+    with temporary_nginx(LINE_MODULE) as nginx:
+        nginx.values.update(zip(DOORS, free_ports(len(DOORS))))
+        yield nginx
+
+
+@pytest.fixture
+def nginx(stopped_nginx):
+    stopped_nginx.write(BOTH)
+    stopped_nginx.start()
+    yield stopped_nginx
+    assert "[alert]" not in stopped_nginx.log()
+
+
+def test_refusals(stopped_nginx):
+    nginx = stopped_nginx
+
     def refused(text, message):
         nginx.write(text, "bad")
         run = subprocess.run([*nginx.command("-t"), "-c", nginx.dir / "bad"], stderr=subprocess.PIPE, text=True)
@@ -135,16 +153,16 @@ def test_refusals(nginx):
                              for more in ("least_conn", "hash $remote_addr", "server 127.0.0.1:1"))]:
         refused(BOTH.replace("hivemind vhost=$ssl_preread_server_name", wrong), message)
     refused(LOAD + "events { } stream { upstream a { hivemind service=db; } }", '"hivemind { }" block is required')
-    code = pathlib.Path(MODULE).read_bytes()
+    code = pathlib.Path(LINE_MODULE).read_bytes()
     build = re.search(rb"\d+\.\d+\.\d+-[0-9a-f]{12}", code)[0]
     other = build[:-12] + b"0" * 12
     for old, new, message in (build, other, other.decode()), (b"ngx_hivemind_build\0", b"ngx_hivemind_other\0", "an older release"):
         (nginx.dir / "other.so").write_bytes(code.replace(old, new))
         refused(BOTH.replace("%(module)s", "%(dir)s/other.so"), f"build {build.decode()}. does not match ngx_hivemind.so .{message}.: install both")
-    (nginx.dir / "error.log").unlink()
 
 
-def test_tcp(nginx, one, two):
+def test_tcp(nginx):
+    one, two = Server(), Server()
     expect(Session(nginx, "plain").port(), None, "no instance")
     assert 'hivemind: service "db" has no available instance' in nginx.log()
     dead = free_ports(2)
@@ -163,7 +181,8 @@ def test_tcp(nginx, one, two):
     assert 15 <= [session.port() for session in sessions].count(dead[0]) <= 45 and first.is_open()
 
 
-def test_udp(nginx, one, two):
+def test_udp(nginx):
+    one, two = Server(), Server()
     dead, = free_ports(1)
     nginx.feed(db(dead), db(one.port))
 
@@ -189,7 +208,7 @@ def test_udp(nginx, one, two):
     until("a client that never pauses comes to the other one", moved)
 
 
-def test_syslog(nginx, one, two):
+def test_syslog(nginx):
     """The manual's server, for senders that take a new port for each line, as `logger` does."""
     port, = free_ports(1)
     nginx.feed(db(port))
@@ -211,7 +230,8 @@ def ask_by_name(nginx, name, source="127.0.0.1"):
     return None
 
 
-def test_tls(nginx, one, two):
+def test_tls(nginx):
+    one = Server()
     port = TlsServer(nginx.dir).server_address[1]
     nginx.feed(db(port), endpoint(one.port), "vhost mail.example db", "vhost shop.example web")
     expect([ask_by_name(nginx, name) for name in ("mail.example", "other.example", None)], ["mail.example", None, None])
@@ -224,7 +244,8 @@ def test_tls(nginx, one, two):
     assert '"mail.example" denies access to 127.0.0.1' in nginx.log() and '"db" denies access to 127.0.0.1' in nginx.log()
 
 
-def test_close(nginx, one, two):
+def test_close(nginx):
+    one, two = Server(), Server()
     def begin(first="passing"):
         """Sessions at the first instance: those that close=failing ends, and those without it."""
         nginx.feed(db(one.port, first))
@@ -280,33 +301,3 @@ def test_close(nginx, one, two):
     nginx.feed(db(two.port))
     until("the old worker ends them", lambda: not are_open(closing[:1] + closing[2:]))
     until("a GET without an answer goes to the other one", lambda: poll.is_open() and b"%d\n" % two.port in poll.got)
-
-
-def main():
-    if not os.path.exists(NGINX_STREAM):
-        print("skipped: no libnginx-mod-stream")
-        sys.exit(77)
-    servers = Server(), Server()
-    with tempfile.TemporaryDirectory(prefix="hm-nginx-") as directory:
-        os.chmod(directory, 0o755)
-        nginx = Nginx(directory)
-        nginx.values.update(zip(DOORS, free_ports(len(DOORS))))
-        test_refusals(nginx)
-        nginx.write(BOTH)
-        try:
-            nginx.start()
-            for test in test_tcp, test_udp, test_syslog, test_tls, test_close:
-                test(nginx, *servers)
-                print("ok", test.__name__[5:], flush=True)
-            assert "[alert]" not in nginx.log()
-        except BaseException:
-            print(nginx.log()[-4000:], file=sys.stderr)
-            raise
-        finally:
-            for master in nginx.masters:
-                os.kill(master, signal.SIGTERM)  # sessions would hold up a graceful end
-            until("nginx stops", lambda: not any(map(alive, nginx.masters)))
-
-
-if __name__ == "__main__":
-    main()

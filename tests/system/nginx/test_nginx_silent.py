@@ -1,65 +1,23 @@
-"""Tests nginx with backend machines that stop responding. Usage: nginx_silent.py MODULE.so STREAM.so, with the
-modules as in nginx_stream.py. Each machine is a network namespace with a web server. Exits with 77 (skipped) if the
-kernel does not permit namespaces."""
+"""Tests nginx with backend machines that stop responding. Each machine is a network namespace with a web server."""
 
 import contextlib
 import http.client
 import http.server
-import os
-import shutil
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 
-import places
+import pytest
 
-PORT = 8080
+import namespaces
+from blocking_backend import PORT
+from nginx import CONFIG, LINE_MODULE, expect, start_backend, temporary_nginx, until
+from test_nginx_stream import LOAD, Session
+
+pytestmark = [pytest.mark.plain, pytest.mark.namespaces("net", "pid"), pytest.mark.needs("nginx_module")]
+
 UPLOAD_BYTES = 32 << 20  # more than the buffers of both sides hold
-
-
-class Backend(http.server.BaseHTTPRequestHandler):
-    """Answers its address. For /wait it answers after somebody has asked for /go; it reads no request body
-    before that either. /count tells how many requests it has seen."""
-    protocol_version = "HTTP/1.1"
-    go, seen = threading.Event(), []
-
-    def do_GET(self):
-        body = self.server.name
-        if self.path == "/count":
-            body = str(len(self.seen))
-        elif self.path == "/go":
-            self.go.set()
-        else:
-            self.seen.append(self.path)
-        if self.path == "/wait":
-            self.go.wait()
-        length = int(self.headers.get("Content-Length", 0))
-        body += f" {len(self.rfile.read(length))}" if length else ""
-        self.send_response(200)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body.encode())
-
-    do_POST = do_GET
-
-    def log_message(self, *args):
-        pass
-
-
-def serve(name):
-    server = http.server.ThreadingHTTPServer(("", PORT), Backend)
-    server.name = name
-    server.serve_forever()
-
-
-if len(sys.argv) == 4:
-    serve(sys.argv[3])
-
-from nginx import CONFIG, Nginx, expect, start_backend, until  # noqa: E402  (takes the module from the arguments)
-from nginx_stream import LOAD, Session  # noqa: E402
-
 STREAM = """stream {
     upstream well { hivemind service=well; } server { listen 127.0.0.1:%(well)d; proxy_pass well; }
     upstream ill { hivemind service=ill; } server { listen 127.0.0.1:%(ill)d; proxy_pass ill; }
@@ -69,7 +27,7 @@ STREAM = """stream {
 class Machine:
     def __init__(self, place, name):
         self.place, self.name = place, name
-        self.server = subprocess.Popen([*place.inside, sys.executable, __file__, *sys.argv[1:], name])
+        self.server = subprocess.Popen([*place.inside, sys.executable, "-m", "blocking_backend", name])
         until(f"{name} serves", lambda: self.ask("/count") == "0")
 
     def endpoint(self, service, state="passing"):
@@ -85,7 +43,7 @@ class Machine:
 
     def cut(self):
         """What is sent to it is lost without a word."""
-        subprocess.run(["ip", "neighbour", "replace", self.place.address, "lladdr", places.NOWHERE,
+        subprocess.run(["ip", "neighbour", "replace", self.place.address, "lladdr", namespaces.NOWHERE,
                         "dev", "bridge0", "nud", "permanent"], check=True)
 
     def heal(self):
@@ -114,9 +72,29 @@ class Person(threading.Thread):
         return self.seconds is None
 
 
-def test_removed(nginx, well, ill, port):
+@pytest.fixture
+def machines():
+    with contextlib.closing(namespaces.Net(2)) as net:
+        net.add("10.9.0.254/24")
+        # The web servers end with the PID namespace.
+        yield [Machine(place, name) for place, name in zip(net.places, ("well", "ill"))]
+
+
+@pytest.fixture
+def nginx():
+    with temporary_nginx(LINE_MODULE) as nginx:
+        nginx.values.update(well=5001, ill=5002)
+        nginx.write(CONFIG.replace("load_module %(module)s;", LOAD).replace(
+            "access_log off;", "access_log off; client_max_body_size 0;") + STREAM)
+        nginx.start()
+        yield nginx
+
+
+def test_removed(nginx, machines):
     """One machine is withdrawn and finishes its work, the other falls silent and is removed. Requests to the
     silent one end soon; those to the first are never cut off, however long they take."""
+    well, ill = machines
+    port = start_backend()
     vhosts = "vhost well.example well", "vhost ill.example ill"
     expect(nginx.feed(well.endpoint("well"), ill.endpoint("ill"), *vhosts), "ok")
     for _ in range(8):  # so that connections are kept
@@ -147,9 +125,10 @@ def test_removed(nginx, well, ill, port):
     ill.heal()
 
 
-def test_recovery(nginx, ill):
+def test_recovery(nginx, machines):
     """The only machine of a site is silent, but not removed. Few wait for it, and when it is back requests go
     there at once, whatever TCP's next attempt waits for."""
+    _, ill = machines
     expect(nginx.feed(ill.endpoint("ill", "suspect"), "vhost ill.example ill"), "ok")
     ill.cut()
     people = []
@@ -167,31 +146,3 @@ def test_recovery(nginx, ill):
     back = time.monotonic()
     until("it is used again", lambda: nginx.get("/", "ill.example") == (200, "ill"))
     assert time.monotonic() - back < 3, f"after {time.monotonic() - back:.1f} s"
-
-
-def main():
-    places.enter(processes=True)  # so nothing outlives a test that fails
-    directory = tempfile.mkdtemp(prefix="hm-nginx-")
-    os.chmod(directory, 0o755)
-    net = places.Net(2)
-    net.add("10.9.0.254/24")
-    machines = [Machine(place, name) for place, name in zip(net.places, ("well", "ill"))]
-    nginx = Nginx(directory)
-    try:
-        nginx.values.update(well=5001, ill=5002)
-        nginx.write(CONFIG.replace("load_module %(module)s;", LOAD).replace(
-            "access_log off;", "access_log off; client_max_body_size 0;") + STREAM)
-        nginx.start()
-        test_removed(nginx, *machines, start_backend())
-        print("ok removed", flush=True)
-        test_recovery(nginx, machines[1])
-        print("ok back", flush=True)
-    except BaseException:
-        print(nginx.log()[-6000:], file=sys.stderr)
-        raise
-    finally:
-        shutil.rmtree(directory, ignore_errors=True)  # the processes end with their namespace
-
-
-if __name__ == "__main__":
-    main()

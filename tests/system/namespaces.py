@@ -8,8 +8,9 @@ import pathlib
 import subprocess
 import sys
 
-import rights
+import requirements
 
+KINDS_VARIABLE = "HIVEMIND_NAMESPACES"
 NOWHERE = "02:00:00:00:00:99"  # nobody has this address: what is sent there is lost without a word
 
 
@@ -18,18 +19,32 @@ def _run(*command):
     assert done.returncode == 0, (command, done.stderr)
 
 
-def enter(processes=False):
-    """Goes on in namespaces of its own, from the start of the program, or skips the test. With one for processes,
-    too, none that it starts outlives it, and it sees no others."""
-    if os.environ.get("HIVEMIND_INSIDE"):
-        _run("ip", "link", "set", "lo", "up")
+def unshare_command(kinds):
+    """Returns the prefix that runs a command in new namespaces of these kinds, and always in a new mount namespace.
+    In a PID namespace, no child process outlives the command, and the command sees no other processes."""
+    options = {"mount": [], "net": ["--net"], "pid": ["--pid", "--fork", "--kill-child", "--mount-proc"]}
+    return ["unshare", "--mount", "--propagation", "private", *(option for kind in kinds for option in options[kind])]
+
+
+def is_inside(kind):
+    """Returns whether this process was started in a new namespace of this kind."""
+    return kind in os.environ.get(KINDS_VARIABLE, "").split(",")
+
+
+def enable_loopback():
+    _run("ip", "link", "set", "lo", "up")
+
+
+def enter(kinds=("net",)):
+    """Restarts a script in new namespaces, unless it is already there. In a test, only checks that the test has the marker."""
+    if is_inside("net"):
+        enable_loopback()
         return
-    rights.needs("networks")
-    unshare = ["unshare", "--net", "--mount", "--propagation", "private"]
-    unshare += ["--pid", "--fork", "--kill-child", "--mount-proc"] if processes else []
-    os.environ.update({"HIVEMIND_INSIDE": "1", rights.RIGHTS: "all"})
+    assert not requirements.is_in_test(), 'add @pytest.mark.namespaces("net") to the test'
+    requirements.require("networks")
+    os.environ[KINDS_VARIABLE] = ",".join(kinds)
     sys.stdout.flush()
-    os.execvp(unshare[0], [*unshare, sys.executable, *sys.argv])
+    os.execvp("unshare", [*unshare_command(kinds), sys.executable, *sys.argv])
 
 
 def cover(stack, directory, path, text):

@@ -13,13 +13,21 @@ import signal
 import subprocess
 import time
 
-import rights
-from cluster import HIVEMIND, Cluster
-from nginx import CONFIG, MODULE, Nginx, alive, expect, free_ports, node_pid, process_stat, until
+import pytest
+
 import nginx_https
+from cluster import BUILD, HIVEMIND, Cluster
+from nginx import CONFIG, Nginx, alive, expect, free_ports, node_pid, process_stat, until
 from nginx_https import SERVERS, reload, visit
 
-CLOCK_LIBRARY = pathlib.Path(MODULE).parents[1] / "tests" / "system" / "clock.so"
+pytestmark = [
+    pytest.mark.plain,
+    pytest.mark.slow,
+    pytest.mark.namespaces("mount"),
+    pytest.mark.needs("nginx_module", "mounts", "ptrace", "pebble", "uacme"),
+]
+
+CLOCK_LIBRARY = BUILD / "tests" / "system" / "clock.so"
 DAY = 86400
 ACCOUNT = "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W"  # at the authority that asks DNS servers
 PROOF = """
@@ -248,9 +256,9 @@ def check_full(nginx, cluster, ports, https):
     until("it says why", lambda: re.search(r"order late.shop.example is .*limit of 1,000 certificates", events(nginx)))
 
 
-def test_orders(nginx, cluster, ports):
+def test_orders(nginx_and_cluster, ports):
     """A site is announced, and has HTTPS; an order survives what happens to the nodes, and is renewed."""
-    rights.needs("mounts", "ptrace", "pebble", "uacme")
+    nginx, cluster = nginx_and_cluster
     subprocess.run(["mount", "-t", "tmpfs", "none", "/dev/shm"], check=True)  # without the orders of other tests
     (nginx.dir / "real").mkdir()
     shutil.copy("/usr/bin/uacme", nginx.dir / "real")

@@ -1,4 +1,4 @@
-"""The watchdog of nginx's node process: nginx_watchdog.py MODULE.so. The timeout is a minute, so the scenarios run
+"""The watchdog of nginx's node process. The timeout is a minute, so the scenarios run
 concurrently, each in a separate nginx."""
 
 import contextlib
@@ -7,8 +7,12 @@ import signal
 import tempfile
 import time
 
+import pytest
+
 from cluster import until
-from nginx import Nginx, alive, node_pid, process_stat
+from nginx import LINE_MODULE, Nginx, alive, node_pid, process_stat
+
+pytestmark = [pytest.mark.full, pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 ALERT = "has made no progress"
 
@@ -22,14 +26,14 @@ def send_signal(pids, number):
 def start_nginx(stack):
     directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="hm-nginx-"))
     os.chmod(directory, 0o755)
-    nginx = Nginx(directory)
+    nginx = Nginx(directory, LINE_MODULE)
     nginx.start()
     stack.callback(nginx.stop)
     until("the node responds", nginx.echo)
     return nginx
 
 
-def main():
+def test_only_hung_nodes_are_restarted():
     with contextlib.ExitStack() as stack:
         idle, paused = start_nginx(stack), start_nginx(stack)
         hung, reloaded = start_nginx(stack), start_nginx(stack)
@@ -53,7 +57,3 @@ def main():
         for nginx in idle, paused:
             until("the node responds", nginx.echo)
             assert node_pid(nginx) == nodes[nginx] and ALERT not in nginx.log(), nginx.log()
-
-
-if __name__ == "__main__":
-    main()

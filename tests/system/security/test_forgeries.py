@@ -3,34 +3,40 @@ of its roles. Each round forges some records in a cluster that uses all features
 restores the records. No node or command may be killed by a signal, and the nodes must become idle in each round.
 Nodes run concurrently, so a seed does not reproduce a run exactly.
 
-    forgeries.py ngx_hivemind.so [SEED [ROUNDS [SCOPE..]]]
-
-It finds more with HIVEMIND_BUILD=build-san."""
+$HIVEMIND_FORGERIES_SEED, $HIVEMIND_FORGERIES_ROUNDS and $HIVEMIND_FORGERIES_SCOPES override the defaults. The test finds more
+with HIVEMIND_BUILD=build-san and HIVEMIND_NGINX_MODULE=build/nginx/ngx_hivemind.so."""
 
 import concurrent.futures
 import contextlib
 import http.client
 import json
+import os
 import pathlib
 import random
 import re
 import shlex
-import signal
 import subprocess
 import sys
+
+import pytest
 
 import dnsquery
 import dnsupdate
 import nginx_https
-import places
-import rights
 from cluster import ENVIRONMENT, HIVEMIND, free_ports, hivemind, until
 from forged_values import Reader, forge_key, forge_value
 from nginx import start_backend
-from nginx_acme import Authority
-from nginx_revoked import add_nginx, https
 from secure import Secure, done
 from test_compromised_roles import LIST, WRITE, Puppet, Refused, modules
+from test_nginx_acme import Authority
+from test_nginx_revoked import add_nginx, https
+
+pytestmark = [
+    pytest.mark.full,
+    pytest.mark.plain,
+    pytest.mark.namespaces("net"),
+    pytest.mark.needs("nginx_module", "pebble", "uacme"),
+]
 
 ZONE, TOKEN, SESSION = "home.arpa", "t" * 40, "SESSION"
 ROLES = "host, dns, dc, store, http, autoscaler, vip"
@@ -240,18 +246,14 @@ def one_round(victims, chance, scopes, true, told):
                 break
 
 
-def main():
-    seed, rounds = (int(word) for word in (sys.argv[2:4] + ["1", "300"][len(sys.argv[2:4]):]))
-    try:
-        rights.needs("mounts", "pebble", "uacme")
-        places.enter()
-    except rights.Skipped:
-        sys.exit(77)
+def test_forged_records():
+    seed = int(os.environ.get("HIVEMIND_FORGERIES_SEED", "1"))
+    rounds = int(os.environ.get("HIVEMIND_FORGERIES_ROUNDS", "300"))
+    scopes = os.environ.get("HIVEMIND_FORGERIES_SCOPES", "").split() or list(ROLE_OF)
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
     for line in "link add eth0 up type veth peer eth1", "link set eth1 up", "address add 10.9.0.1/24 dev eth0":
         subprocess.run(["ip", *line.split()], check=True)
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # after a timeout, print the last rounds and stop nginx
     chance, told = random.Random(seed), []
     with Secure() as cluster, Secure() as elsewhere, contextlib.ExitStack() as stack:
         victims = Victims(cluster, elsewhere, stack)
@@ -259,13 +261,8 @@ def main():
         try:
             for number in range(rounds):
                 told.append(f"round {number}")
-                one_round(victims, chance, sys.argv[4:] or list(ROLE_OF), true, told)
+                one_round(victims, chance, scopes, true, told)
             until("all answer", lambda: victims.check() or all(node.ask("emit", "end").returncode == 0 for node in victims.nodes))
         except BaseException:
             print(victims.nginx.log()[-2000:], *told[-16:], sep="\n", file=sys.stderr)
             raise
-    print("ok", rounds, "rounds")
-
-
-if __name__ == "__main__":
-    main()

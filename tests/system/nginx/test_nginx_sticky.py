@@ -1,5 +1,4 @@
-"""Tests sticky sessions (`sticky=NAME`). Usage: nginx_sticky.py MODULE.so, the module with the line feeder, as in
-nginx.py."""
+"""Tests sticky sessions (`sticky=NAME`)."""
 
 import contextlib
 import http.client
@@ -8,12 +7,14 @@ import re
 import signal
 import socket
 import ssl
-import sys
-import tempfile
 import threading
 
-from nginx import (CERTIFICATE, CONFIG, DEADLINE_S, Backend, BackendServer, Nginx, alive, endpoint, expect, free_ports,
-                   reload, start_backend, until)
+import pytest
+
+from nginx import (CERTIFICATE, CONFIG, DEADLINE_S, LINE_MODULE, Backend, BackendServer, alive, endpoint, expect, free_ports,
+                   reload, start_backend, temporary_nginx, until)
+
+pytestmark = [pytest.mark.plain, pytest.mark.needs("nginx_module")]
 
 STICKY = CONFIG.replace("service=web; keepalive", "service=web sticky=srv; keepalive").replace(
     "hivemind service=web; }", "hivemind service=web sticky=srv; }").replace(  # one service may have its name twice
@@ -65,6 +66,23 @@ def stay(visitors, what):
 def feed(nginx, ports, first="passing", others="passing"):
     lines = [endpoint(port, state=others if i else first, host=f"h{i}") for i, port in enumerate(ports) if i or first]
     expect(nginx.feed(*lines, "vhost shop.example web"), "ok")
+
+
+@contextlib.contextmanager
+def running():
+    with temporary_nginx(LINE_MODULE) as nginx:
+        nginx.values["https"], = free_ports(1)
+        (nginx.dir / "tls.pem").write_text(CERTIFICATE)
+        nginx.write(STICKY)
+        nginx.start()
+        yield nginx
+        assert "[alert]" not in nginx.log()
+
+
+@pytest.fixture
+def nginx():
+    with running() as nginx:
+        yield nginx
 
 
 def test_cookie(nginx, ports):
@@ -203,35 +221,3 @@ def test_fault_scenarios(nginx, ports):
         for visitor in visitors:
             visitor.nginx = other
         stay(visitors, "another nginx")
-
-
-@contextlib.contextmanager
-def running():
-    with tempfile.TemporaryDirectory(prefix="hm-nginx-") as directory:
-        os.chmod(directory, 0o755)
-        nginx = Nginx(directory)
-        nginx.values["https"], = free_ports(1)
-        (nginx.dir / "tls.pem").write_text(CERTIFICATE)
-        nginx.write(STICKY)
-        try:
-            nginx.start()
-            yield nginx
-            assert "[alert]" not in nginx.log()
-        except BaseException:
-            print(nginx.log()[-3000:], file=sys.stderr)
-            raise
-        finally:
-            nginx.stop()
-
-
-def main():
-    ports = [start_backend() for _ in range(3)]
-    with running() as nginx:
-        for test, *more in (test_cookie, ports), (test_states, ports), (test_failures,), (test_addresses,), (test_fault_scenarios, ports), \
-                (test_duplicate_cookies, ports), (test_other_requests, ports):
-            test(nginx, *more)
-            print("ok", test.__name__[5:], flush=True)
-
-
-if __name__ == "__main__":
-    main()

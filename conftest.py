@@ -1,0 +1,30 @@
+"""Configures pytest for the tests in tests/system and in the modules' folders. pytest.ini describes the markers."""
+
+import os
+import pathlib
+import sys
+
+import pytest
+
+ROOT = pathlib.Path(__file__).resolve().parent
+BUILD = pathlib.Path(os.environ.get("HIVEMIND_BUILD") or ROOT / "build").resolve()
+# Tests import the files of these folders by their plain names, as the scripts that tests/python.sh runs do.
+IMPORT_PATH = [str(folder) for pattern in ("tests/system", "tests/system/*", "modules/**/tests", "tests/bench")
+               for folder in sorted(ROOT.glob(pattern)) if folder.is_dir()]
+
+sys.path[:0] = IMPORT_PATH
+os.environ.update(HIVEMIND_BUILD=str(BUILD), PYTHONPATH=os.pathsep.join(IMPORT_PATH), PYTHONDONTWRITEBYTECODE="1")
+# Rewriting assertions is slow, so the result is cached, outside the source folders.
+sys.pycache_prefix = str(BUILD / "pycache")
+sys.dont_write_bytecode = False
+pytest.register_assert_rewrite(*(file.stem for folder in IMPORT_PATH for file in pathlib.Path(folder).glob("*.py")
+                                 if file.stem != "conftest"))
+pytest_plugins = ["isolation"]
+
+
+def pytest_itemcollected(item):
+    if not item.get_closest_marker("plain") and not item.get_closest_marker("quick"):
+        item.add_marker("sanitized")
+    module = item.path.relative_to(ROOT).parent.parent
+    if module.is_relative_to("modules") and not (BUILD / module).is_dir():
+        item.add_marker(pytest.mark.skip(reason=f"{module} is not part of the build in {BUILD}"))

@@ -1,3 +1,0 @@
-system_tests += [
-  {'name': 'dns_keys', 'script': files('test_dns_keys.py')},
-]

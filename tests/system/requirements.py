@@ -1,0 +1,68 @@
+"""Detects the privileges, programs and build results that are available to tests. A test declares its requirements:
+
+    @pytest.mark.needs("mounts", "prometheus")
+
+If a requirement is missing, the test is skipped and listed at the end of the run. isolation.py limits a test to the
+capabilities of root in a container unless the test declares more, so a missing declaration fails on every machine.
+
+The demo and the benchmarks also import this file, so it must not import pytest."""
+
+import functools
+import os
+import shutil
+import subprocess
+import sys
+
+from paths import BUILD, NGINX_MODULE
+
+PATH = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
+EXIT_SKIPPED = 77
+
+# For each privilege, a shell command that succeeds if this process has the privilege.
+PRIVILEGE_PROBES = {
+    "root": '[ "$(id -u)" = 0 ] || { echo "this is another user" >&2; exit 1; }',
+    "mounts": "unshare --mount mount -t tmpfs none /mnt",
+    "processes": "unshare --pid --fork --mount-proc true",  # in a namespace of their own
+    "networks": "unshare --net --mount --propagation private sh -ec 'ip link add probe0 type veth peer name probe1; "
+                "ip link add probe2 type bridge; mount -t tmpfs none /mnt'",
+    "machines": "unshare --net --mount --pid --fork --cgroup --uts --ipc sh -ec 'mount -t tmpfs none /mnt; cd /mnt; mkdir a b c d; "
+                "mount -t overlay -o lowerdir=a,upperdir=b,workdir=c none d; mount -t cgroup2 none a; rmdir $(mktemp -d a/probeXXXXXX); "
+                "ip link add probe0 type veth peer name probe1; ip link add probe2 type bridge'",
+    "ptrace": "as=; [ $(id -u) != 0 ] || as='setpriv --reuid 65534 --clear-groups'; "  # to see memory and files of other processes
+              "$as sh -c 'echo $$; exec tail -f /dev/null' | { read -r other; true </proc/$other/mem; code=$?; kill -PIPE $other; exit $code; }",
+}
+# The privileges that root in a container lacks.
+EXTRA_PRIVILEGES = PRIVILEGE_PROBES.keys() - {"root"}
+# Files that only some builds contain.
+BUILD_RESULTS = {"nginx_module": NGINX_MODULE, "static_program": BUILD / "modules/static/hivemind-static"}
+
+
+@functools.cache
+def unavailable_reason(requirement):
+    """Returns why a privilege, build result or program is unavailable, or None if it is available."""
+    if requirement in BUILD_RESULTS:
+        return None if BUILD_RESULTS[requirement].exists() else f"not built in {BUILD}"
+    if requirement not in PRIVILEGE_PROBES:
+        return None if shutil.which(requirement, path=PATH) else "not installed"
+    result = subprocess.run(["sh", "-c", PRIVILEGE_PROBES[requirement]], capture_output=True, text=True, check=False)
+    return (result.stderr.strip().splitlines() or ["not allowed"])[-1] if result.returncode else None
+
+
+def is_in_test():
+    return "PYTEST_CURRENT_TEST" in os.environ
+
+
+def skip(reason):
+    """Skips the calling test. Outside pytest, prints the reason and exits."""
+    if pytest := sys.modules.get("pytest"):
+        pytest.skip(reason)
+    print(f"skipped: {reason}", flush=True)
+    sys.exit(EXIT_SKIPPED)
+
+
+def require(*requirements):
+    """Calls skip() if a requirement is missing. For scripts, and for helpers that choose a program at run time."""
+    for requirement in requirements:
+        if reason := unavailable_reason(requirement):
+            assert not (is_in_test() and requirement in EXTRA_PRIVILEGES), f'add @pytest.mark.needs("{requirement}") to the test'
+            skip(f"needs {requirement}: {reason}")

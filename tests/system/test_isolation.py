@@ -1,0 +1,57 @@
+"""Tests that the markers give a test the declared privileges and namespaces, and that no failure of a worker is lost."""
+
+import os
+import shutil
+import socket
+import subprocess
+import sys
+
+import pytest
+
+import namespaces
+import requirements
+from paths import ROOT
+
+OUTCOMES = """
+import os, pytest
+def test_passes(): pass
+def test_fails(): assert 1 + 1 == 3
+def test_skips(): pytest.skip("at run time")
+@pytest.mark.needs("no-such-program")
+def test_lacks_a_program(): assert False
+def test_exits(): os._exit(0)
+def test_follows_the_exit(): pass
+"""
+
+
+def test_undeclared_privilege_is_a_failure():
+    with pytest.raises(AssertionError, match="pytest.mark.needs"):
+        requirements.require("mounts")
+    with pytest.raises(AssertionError, match="pytest.mark.namespaces"):
+        namespaces.enter()
+
+
+@pytest.mark.needs("mounts")
+def test_declared_privilege_is_available():
+    assert requirements.unavailable_reason("mounts") is None
+
+
+@pytest.mark.namespaces("net", "pid")
+def test_namespaces():
+    assert os.getpid() == 1
+    with socket.create_server(("127.0.0.1", 80)), socket.create_connection(("127.0.0.1", 80)):
+        pass
+
+
+def test_every_outcome_is_reported(tmp_path):
+    (tmp_path / "tests/system").mkdir(parents=True)
+    for name in "pytest.ini", "conftest.py", "tests/drop_capabilities.sh":
+        shutil.copy(ROOT / name, tmp_path / name)
+    for file in (ROOT / "tests/system").glob("*.py"):
+        shutil.copy(file, tmp_path / "tests/system")
+    (tmp_path / "test_outcomes.py").write_text(OUTCOMES)
+    result = subprocess.run([sys.executable, "-m", "pytest", "test_outcomes.py"], cwd=tmp_path, env={"PATH": os.environ["PATH"]},
+                            capture_output=True, text=True, check=False)
+    assert result.returncode == pytest.ExitCode.TESTS_FAILED, result
+    assert "3 failed, 1 passed, 2 skipped" in result.stdout
+    assert "assert (1 + 1) == 3" in result.stdout
